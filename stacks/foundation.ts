@@ -6,6 +6,7 @@ import type { Environment } from "../environments/schema";
 import { NomadAccess } from "../constructs/access/nomad-access";
 import { AclBootstrap } from "../constructs/cluster/acl-bootstrap";
 import { clusterNodes } from "../constructs/cluster/node";
+import { OwnershipCheck } from "../constructs/cluster/ownership-check";
 import { ClusterPki } from "../constructs/cluster/pki";
 import { foundationProviders } from "../constructs/cluster/providers";
 import { NodeRollout } from "../constructs/cluster/rollout";
@@ -60,6 +61,15 @@ export class FoundationStack extends PlatformStack {
       tailnet && device ? new WitnessMachine(this, "witness", { environment, tailnet, device }) : undefined;
     const nodes = clusterNodes(environment, machine, login?.hostKeys);
 
+    const witnessJoinsLater = Boolean(machine ?? (tailnet && labWitness));
+    const ownership = new OwnershipCheck(this, "ownership", {
+      env: environment,
+      nodes: nodes.filter(({ role }) => role === "app" || !witnessJoinsLater),
+      sshPrivateKey: login?.sshPrivateKey,
+      dependsOn: tailnet && [tailnet.policy],
+    });
+    tailnet?.changeDevicesAfter(ownership.passed);
+
     const pki = new ClusterPki(this, "pki", {
       nodes,
       region: nomad.region,
@@ -74,7 +84,8 @@ export class FoundationStack extends PlatformStack {
 
     const agentTokens = new ConsulAgentTokens(this, "consul-agents", { appNodes, witness: environment.witness.name });
     const before: ITerraformDependable[] = [
-      ...(tailnet ? [tailnet.policy] : []),
+      ...ownership.passed,
+      ...(tailnet ? [tailnet.policy, ...tailnet.nodes] : []),
       ...(machine ? [machine.trustConsul(nodes)] : []),
       ...(tailnet && labWitness
         ? [new WitnessJoin(this, "witness-join", { environment, tailnet, machineId: labWitness }).joined]

@@ -39,6 +39,7 @@ const sha256 = (text: string): string => createHash("sha256").update(text).diges
 const SYSTEMCTL = `
 case $1 in
   is-active) shift; [ "$1" = --quiet ] && shift; [ -e "$WORLD/active.$1" ] ;;
+  show) case $3 in MainPID) if [ -e "$WORLD/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$WORLD/unit.$5" ;; esac ;;
   restart)
     echo "restart $2" >>"$WORLD/log"
     rm -f "$WORLD/active.$2"
@@ -87,6 +88,8 @@ export class NodeDouble {
     const tool = (name: string, body: string) => this.write(`bin/${name}`, `#!/bin/sh\n${body}\n`, 0o755);
     tool("systemctl", SYSTEMCTL);
     tool("curl", CURL);
+    tool("ps", 'case $1 in -e) cat "$WORLD/processes" ;; *) echo " 4026" ;; esac');
+    this.set("processes", "4026 1 /sbin/init\n");
     tool("id", "echo 0");
     tool("chown", ":");
     tool("useradd", 'echo "useradd $*" >>"$WORLD/log"');

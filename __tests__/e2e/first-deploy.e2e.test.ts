@@ -18,7 +18,7 @@ import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { somebodys } from "../environments/somebody";
 import { describeUnless } from "../systems/terraform/terraform";
-import { gvfxLab, labMissing } from "./lab-fixture";
+import { eventually, gvfxLab, inMachine, labMissing } from "./lab-fixture";
 
 /** This machine is no member of a lab's tailnet: on a container network it reaches the machines by their addresses, as an operator does. */
 const MACHINES = "lab-without-tailnet";
@@ -152,6 +152,47 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
     await gvfxLab("down");
     rmSync(checkout, { recursive: true, force: true });
   }, 300_000);
+
+  test("doctor and deploy refuse a node with a hand-started Nomad and a job, and no file changes on any node", async () => {
+    writeEnvironment(operatorsEnvironment(true));
+    const shell = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output;
+    const job = 'job "theirs" {\ntask "sleep" {\ndriver = "raw_exec"\nconfig {\ncommand = "/bin/sleep"\nargs = ["4242"]\n}\n}\n}';
+    const agentPid = await shell("server-2", "setsid nomad agent -dev >/tmp/theirs.log 2>&1 & echo $!");
+    const taskPid = () => shell("server-2", "pgrep -fx '/bin/sleep 4242'");
+    const checksums = () =>
+      Promise.all(
+        ["server-1", "server-2", "witness"].map((node) =>
+          shell(
+            node,
+            "find /etc /root /opt /srv /usr/local /var/cache /var/lib \\( -name docker -o -name containerd -o -path /var/lib/systemd \\) -prune " +
+              "-o -type f -exec cksum {} + -o -print | sort",
+          ),
+        ),
+      );
+    const refused = async (...args: string[]) => {
+      const lines: string[] = [];
+      await run(process.execPath, ["scripts/gvfx.mjs", ...args], {
+        cwd: checkout,
+        env: credentials(),
+        accept: [1],
+        onLine: (line) => lines.push(line),
+      });
+      return lines.join("\n");
+    };
+    try {
+      await eventually(60, async () => void (await shell("server-2", `echo '${job}' | nomad job run -detach -`)));
+      await eventually(60, async () => void (await taskPid()));
+      const before = [await checksums(), await taskPid()];
+      const finding = `a running nomad agent (pid ${agentPid.trim()})`;
+      const doctor = await refused("doctor", "--json");
+      expect(doctor).toContain(finding);
+      expect(doctor).not.toContain("held by the platform itself");
+      expect(await refused("deploy", "foundation", "--yes")).toContain(finding);
+      expect([await checksums(), await taskPid()]).toEqual(before);
+    } finally {
+      await shell("server-2", `pid=${agentPid.trim()}; kill -INT $pid; while kill -0 $pid 2>/dev/null; do sleep 0.2; done`);
+    }
+  });
 
   test("README's commands, as they stand there, end with a platform that works", async () => {
     writeEnvironment(operatorsEnvironment(true));

@@ -143,6 +143,8 @@ function existingPolicy(environment: TailnetEnvironment): object {
           `tcp:${new URL(consul.address).protocol === "https:" ? CLUSTER_PORTS.consulHttps : CLUSTER_PORTS.consulHttp}`,
         ],
       },
+      // The nodes are the operator's own devices until foundation has checked and tagged them.
+      { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
       { src: [operator], dst: [tailnet.vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
       // headscale shows a machine, even an exit node, only to members that may reach it.
       { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },

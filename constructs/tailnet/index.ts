@@ -1,5 +1,5 @@
 /** The tailnet's part of the platform: policy, tags of the nodes, DNS, and the witness's way in. */
-import { TerraformLocal, Token, type ITerraformDependable } from "cdktf";
+import { TerraformLocal, Token, dependable, type ITerraformDependable, type TerraformResource } from "cdktf";
 import { Construct } from "constructs";
 import { Acl } from "../../bindings/tailscale/acl";
 import { DataTailscaleAcl } from "../../bindings/tailscale/data-tailscale-acl";
@@ -48,6 +48,8 @@ export class Tailnet extends Construct {
   readonly witnessKey: string;
   /** When the key was made, RFC 3339: a witness that joined earlier is not the one that was just made. */
   readonly witnessAuthKeyCreatedAt: string;
+  /** Everything but the policy, which only adds access. */
+  private readonly deviceChanges: TerraformResource[] = [];
 
   constructor(
     scope: Construct,
@@ -64,11 +66,11 @@ export class Tailnet extends Construct {
     // headscale has split DNS in its own configuration (dns.nameservers.split), and no API for it.
     if (!environment.tailnet.controlServer)
       // Tailscale asks these addresses on port 53 only. Each node redirects that port to its Consul agent.
-      new DnsSplitNameservers(this, "consul-dns", {
+      this.deviceChanges.push(new DnsSplitNameservers(this, "consul-dns", {
         domain: environment.consul.domain,
         nameservers: environment.nodes.map((node) => node.tailnetAddress),
         dependsOn: [policy],
-      });
+      }));
 
     const key = new TailnetKey(this, "witness-key", {
       description: witnessKeyDescription ?? lastingKeyDescription(environment),
@@ -82,10 +84,16 @@ export class Tailnet extends Construct {
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
+    this.deviceChanges.push(key);
     this.policy = policy;
     this.witnessKey = `${key.terraformResourceType}.${key.friendlyUniqueId}`;
     this.witnessAuthKey = key.key;
     this.witnessAuthKeyCreatedAt = key.createdAt;
+  }
+
+  /** Holds back tags, split DNS and the witness's key: a tag or a nameserver can cut off what runs on a node today. */
+  changeDevicesAfter(checks: readonly ITerraformDependable[]): void {
+    for (const resource of this.deviceChanges) resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
   }
 
   private mergedPolicy(environment: TailnetEnvironment, rules: TailnetPolicy): Acl {
@@ -165,6 +173,7 @@ export class Tailnet extends Construct {
       ),
       dependsOn: [policy],
     });
+    this.deviceChanges.push(tags);
     // Only a device that joined by a tagged key has no key expiry. An older node would drop out of the cluster when its key expires.
     return new DeviceKey(this, `key-${node.name}`, { deviceId, keyExpiryDisabled: true, dependsOn: [tags] });
   }

@@ -4,6 +4,11 @@ import { gvfxFor } from "../command/invocation";
 import { isDisposable } from "../systems/doors";
 import type { StackId } from "../systems/terraform/terraform";
 
+/** A deploy of foundation that a node refused leaves keys and certificates in the state, but nothing in Nomad. */
+export function isFirstDeploy(stack: StackId, deployed: readonly string[]): boolean {
+  return stack === "foundation" ? !deployed.some((address) => address.startsWith("nomad_")) : deployed.length === 0;
+}
+
 /** @param exists whether there is a file */
 export function stepsAfterFirst(env: Environment, stack: StackId, exists: (path: string) => boolean): string[] {
   if (isDisposable(env)) return [];

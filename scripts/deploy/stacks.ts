@@ -17,7 +17,7 @@ import type { Synthesized } from "../systems/terraform/synthesized";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 import { lookAtDependencies } from "./dependencies";
 import { deployStack, jobsOf } from "./deploy";
-import { stepsAfterFirst } from "./next";
+import { isFirstDeploy, stepsAfterFirst } from "./next";
 import { mustBePlanOf } from "./reviewed";
 
 export interface DeployStacksOptions {
@@ -50,7 +50,8 @@ export async function deployStacks(
   for (const [at, stack] of ids.entries()) {
     if (options.signal.aborted) return false;
     const made = await options.synthesize(env);
-    const first = (await options.terraform.deployed(stack).catch(() => undefined))?.length === 0;
+    const deployed = await options.terraform.deployed(stack).catch(() => undefined);
+    const first = deployed !== undefined && isFirstDeploy(stack, deployed);
     if (!(await deployOne(env, stack, made, ids, options))) return false;
     if (first) steps.push(...stepsAfterFirst(env, stack, existsSync));
     // The next stacks cannot be deployed before their secrets exist.

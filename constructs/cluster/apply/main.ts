@@ -33,6 +33,10 @@ if [ -n "$consul_ca_file" ]; then
   add consul 0644 "$consul_user" "$consul_ca_copy" <"$consul_ca_file"
 fi
 
+# Before the first change, so an interrupted deploy resumes on a node that it knows as its own.
+mkdir -p "$state"
+[ -e "$state/owner" ] || echo tv-goldviewfx-platform >"$state/owner"
+
 program_ready consul "$consul_version" "$consul_url" "$consul_sha256"
 program_ready nomad "$nomad_version" "$nomad_url" "$nomad_sha256"
 

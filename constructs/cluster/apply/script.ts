@@ -8,11 +8,12 @@ import type { Environment } from "../../../environments/schema";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
 import { volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
-import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, ROLLOUT_STATE, STAGING } from "../paths";
+import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, STAGING } from "../paths";
 import { CONSUL_USER } from "../units";
 import { BUNDLE_FILES } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { MAIN } from "./main";
+import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
 import { QUORUM } from "./quorum";
 
 export type ApplyMode = "start" | "turn";
@@ -45,6 +46,11 @@ function list(name: string, lines: readonly string[]): string {
   return lines.length === 0 ? `${name}() { :; }` : `${name}() {\n  cat <<'END'\n${lines.join("\n")}\nEND\n}`;
 }
 
+/** Shell assignments, one per setting. */
+export function formatSettings(settings: Readonly<Record<string, string>>): string[] {
+  return Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`);
+}
+
 /** First lines; Terraform joins them, the settings and the body. */
 export function applyHead(mode: ApplyMode): string {
   return `#!/bin/sh\nset -eu\nmode=${mode}`;
@@ -71,7 +77,7 @@ export function applySettings(
     staging: `${root ? `${root}/` : ""}${STAGING}`,
     programs: root + PROGRAMS,
     cache: root + PROGRAM_CACHE,
-    state: root + ROLLOUT_STATE,
+    ...ownershipSettings(env, root),
     ca_file: root + nomad.ca,
     nomad_data: root + env.nomad.dataDir,
     nomad_version: env.versions.nomad.version,
@@ -83,7 +89,6 @@ export function applySettings(
     consul_url: env.versions.consul.url,
     consul_sha256: env.versions.consul.sha256,
     gossip_key_file: root + env.consul.gossipKeyFile,
-    gossip_config: root + consul.gossip,
     consul_ca_file: env.consul.address.startsWith("https:") ? root + env.consul.caFile : "",
     consul_ca_copy: root + consul.ca,
     egress_program: root + EGRESS_PROGRAM,
@@ -103,7 +108,7 @@ export function applySettings(
   const volumes =
     node.role === "app" ? VOLUME_JOBS.map((job) => root + volumeFolder(node.spec.volumesRoot, hostVolume(job))) : [];
   return [
-    ...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`),
+    ...formatSettings(settings),
     list(
       "others",
       nodes.filter((n) => n.name !== node.name).map((n) => `${n.name} ${n.address}`),
@@ -112,7 +117,8 @@ export function applySettings(
   ].join("\n");
 }
 
-const PRELUDE = String.raw`
+/** Defines `say` and `fail`, and restarts the script as root. Needs `$node`. */
+export const AS_ROOT = String.raw`
 # What is unpacked here is keys.
 umask 077
 export LC_ALL=C
@@ -128,7 +134,9 @@ if [ "$(id -u)" -ne 0 ]; then
   sudo -n true 2>/dev/null || fail "$(id -un) may not use sudo without a password, so nothing was changed: the agents are services of the system. On the node, as root: echo '$(id -un) ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx. Then deploy foundation again"
   exec sudo -n /bin/sh "$0"
 fi
+`;
 
+const WORKSPACE = String.raw`
 work=$(mktemp -d)
 bundle=$staging/bundle
 trap 'rm -rf "$work" "$bundle" "$staging"-folder-*.sh' EXIT
@@ -136,4 +144,4 @@ trap 'exit 1' HUP INT TERM
 `;
 
 /** The same on every node. */
-export const APPLY_BODY = [PRELUDE, INSTALL_PROGRAMS, BUNDLE_FILES, QUORUM, MAIN].join("");
+export const APPLY_BODY = [AS_ROOT, WORKSPACE, REFUSE_FOREIGN_NODE, INSTALL_PROGRAMS, BUNDLE_FILES, QUORUM, MAIN].join("");

@@ -63,6 +63,10 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     addresses: ["tls_private_key.pki_", "tls_cert_request.pki_", "tls_locally_signed_cert.pki_"],
   },
   { thing: "Gossip key", addresses: ["random_bytes.pki_gossip"] },
+  {
+    thing: "Check that no node runs a foreign Nomad or Consul, before any node is changed",
+    addresses: ["terraform_data.ownership_"],
+  },
   { thing: "Node bundles, first start: every server that does not run", addresses: ["terraform_data.nodes_start"] },
   {
     thing: "Node bundles, one node at a time, each with a healthy quorum before and after",

@@ -52,6 +52,8 @@ export const goodFacts: NodeFacts = {
     },
   },
   listeners: [],
+  marked: false,
+  foreign: [],
   files: new Map<string, FileFacts>([
     ["/etc/consul.d/gossip.key", secret],
     ["/etc/consul.d/ca.pem", open],

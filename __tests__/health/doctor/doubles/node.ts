@@ -144,6 +144,7 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
       : "echo 'sudo: a password is required' >&2; exit 1",
     uname: `case $1 in -s) echo Linux ;; -m) echo ${state.architecture} ;; esac`,
     systemctl: "exit 0",
+    ps: "echo 1",
     unzip: "exit 0",
     curl: "exit 0",
     "systemd-detect-virt": state.container ? "exit 0" : "exit 1",

@@ -1,4 +1,5 @@
 /** Node: are the ports free that agents and jobs will listen on, and have the hand-started processes left them? */
+import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../check";
@@ -86,15 +87,16 @@ function collides(use: PortUse, listener: Listener): boolean {
   );
 }
 
-export function portsOutcome(env: Environment, node: ProbedNode, { listeners, root }: NodeFacts): Outcome {
+export function portsOutcome(env: Environment, node: ProbedNode, { listeners, root, marked, foreign }: NodeFacts): Outcome {
   if (!listeners) return inconclusive("what listens could not be seen", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
+  const ours = marked && foreign?.length === 0;
   const uses = portUses(env, node);
   const own: string[] = [];
   const taken: { readonly use: PortUse; readonly listener: Listener }[] = [];
   for (const use of uses) {
     for (const listener of listeners.filter((l) => collides(use, l))) {
-      const expected = use.programs.includes(listener.program ?? "") && (use.programs !== CONTAINER || nomadRuns);
+      const expected = ours && use.programs.includes(listener.program ?? "") && (use.programs !== CONTAINER || nomadRuns);
       if (expected) own.push(`${use.port}`);
       else taken.push({ use, listener });
     }
@@ -112,6 +114,7 @@ export function portsOutcome(env: Environment, node: ProbedNode, { listeners, ro
         `${detail}: perhaps the platform's own`,
         "Give the login sudo without a password (see the check login), then run gvfx doctor again",
       );
+    if (foreign?.length) return fail(detail, FOREIGN_AGENT_FIX);
     return fail(
       detail,
       dns

@@ -9,6 +9,7 @@ import { consulSpeaksTls, probedNodes, probePlan, volumesRoot, type ProbedNode }
 import { spaceOutcome, syncOutcome, volumesOutcome } from "./node-disk";
 import { agentCertificateOutcome, authorityOutcome, gossipKeyOutcome, registryCredentialsOutcome } from "./node-files";
 import { addressOutcome, keyExpiryOutcome, publicAddressOutcome, reachOutcome, recursorsOutcome } from "./node-network";
+import { ownershipOutcome } from "./node-ownership";
 import { legacyOutcome, portsOutcome } from "./node-ports";
 import {
   clockCheck,
@@ -59,6 +60,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
           ),
         ]
       : []),
+    check("ownership", "no foreign Nomad or Consul", ownershipOutcome),
     check("ports", "free ports", (facts) => portsOutcome(env, node, facts)),
     ...(legacy
       ? [

@@ -68,6 +68,13 @@ listeners() {
   grep -E '^(tcp|udp) ' "$work/ss" | while read -r line; do say listener "$(printf '%s' "$line" | flat)"; done
 }
 
+ownership() {
+  if is_ours; then say marked yes; fi
+  [ "$(id -u)" -eq 0 ] && foreign_agents >"$work/foreign" || return 0
+  say ownership known
+  sed 's/^/foreign=/' "$work/foreign"
+}
+
 disks() {
   { disk_paths; [ -z "$docker_root" ] || printf '%s\n' "$docker_root"; } | while read -r path; do
     at=$(existing "$path")
@@ -174,6 +181,7 @@ look() {
   docker_engine
   tailnet
   listeners
+  ownership
   file_facts
   network
   public_address

@@ -72,6 +72,10 @@ export interface NodeFacts {
   readonly tailscale: TailscaleFacts | undefined;
   /** Undefined when it could not be seen. */
   readonly listeners: readonly Listener[] | undefined;
+  /** Foundation has deployed to this node. */
+  readonly marked: boolean;
+  /** Agents, units and files of a Nomad or Consul that is not ours; undefined when that could not be checked. */
+  readonly foreign: readonly string[] | undefined;
   readonly files: ReadonlyMap<string, FileFacts>;
   /** By path; empty when there is no certificate in the file. */
   readonly certificates: ReadonlyMap<string, readonly X509Certificate[]>;

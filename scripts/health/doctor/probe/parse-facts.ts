@@ -47,6 +47,8 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
     dockerRoot: one("docker_root") || undefined,
     tailscale: tailscaleFacts(one("tailscale"), one("tailscale_status")),
     listeners: one("listening") === "known" ? all("listener").flatMap((line) => listener(line)) : undefined,
+    marked: one("marked") === "yes",
+    foreign: one("ownership") === "known" ? [...new Set(all("foreign"))] : undefined,
     files: new Map(parts("file").map(([path, ...facts]) => [path, fileFacts(facts)])),
     certificates: new Map(parts("certificate").map(([path, pem]) => [path, certificatesOf(pem ?? "")])),
     gossipKeyBytes: one("gossip_key_bytes") === undefined ? undefined : Number(one("gossip_key_bytes")),

@@ -1,4 +1,5 @@
 /** Which nodes are looked at, and what for. */
+import { ownershipSettings } from "../../../../constructs/cluster/apply/ownership";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { AppNode, Environment } from "../../../../environments/schema";
@@ -32,6 +33,8 @@ export interface ProbePlan {
   readonly gossipKeyFile: string;
   readonly registryFile?: { readonly path: string; readonly host: string };
   readonly credentialHelper?: string;
+  /** Variables of the search for a foreign Nomad or Consul. */
+  readonly ownership: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
   readonly docker: boolean;
   readonly endpoints: readonly Endpoint[];
@@ -169,6 +172,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }
       : {}),
+    ownership: ownershipSettings(env),
     tools: ROLLOUT_TOOLS,
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),

@@ -6,6 +6,7 @@
  * reliably. Facts of the same name are a list; `|` separates the parts of a fact.
  */
 import { quoted } from "../../../../contracts/shell";
+import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
 import { PROGRAMS } from "../../../../constructs/cluster/paths";
 import { PROBE_BODY } from "./body";
 import type { Endpoint, ProbePlan } from "./plan";
@@ -35,6 +36,7 @@ const words = ({ host, port }: Endpoint): string => `${host} ${port}`;
 /** The script for one node. */
 export function probeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
+    ...plan.ownership,
     programs: PROGRAMS,
     gossip_key_file: plan.gossipKeyFile,
     registry_file: plan.registryFile?.path ?? "",
@@ -62,6 +64,7 @@ export function probeScript(plan: ProbePlan): string {
     list("endpoints", plan.endpoints.map(words)),
     list("recursors", plan.recursors.map(words)),
     list("address_urls", plan.publicAddress?.askedAt ?? []),
+    FOREIGN_AGENTS,
     PROBE_BODY,
   ].join("\n");
 }

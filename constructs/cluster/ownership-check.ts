@@ -1,0 +1,64 @@
+/** Refuses machines that belong to another cluster, before foundation changes any machine. */
+import { Fn, type ITerraformDependable } from "cdktf";
+import { Construct } from "constructs";
+import type { Environment } from "../../environments/schema";
+import { TerraformData } from "../state/terraform-data";
+import { REFUSE_FOREIGN_NODE, ownershipSettings } from "./apply/ownership";
+import { AS_ROOT, formatSettings } from "./apply/script";
+import { assertPlain } from "./bundle";
+import type { ClusterNode } from "./node";
+import { sshConnection } from "./ssh";
+
+/** In the SSH user's home, and removed by the check itself. */
+const FOLDER = ".gvfx-check";
+
+export interface OwnershipCheckProps {
+  readonly env: Environment;
+  /** Machines that exist before the deploy. */
+  readonly nodes: readonly ClusterNode[];
+  /** Private key that logs in to every node. @default the operator's SSH agent */
+  readonly sshPrivateKey?: string;
+  /** What the login needs. @default nothing */
+  readonly dependsOn?: ITerraformDependable[];
+}
+
+/** Runs once per machine. The apply script repeats the same check on every later rollout. */
+export class OwnershipCheck extends Construct {
+  /** Every node is blank or ours. */
+  readonly passed: ITerraformDependable[];
+
+  constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
+    super(scope, id);
+    this.passed = nodes.map((node) => {
+      const script = checkScript(env, node);
+      assertPlain(`the ownership check of ${node.name}`, script);
+      return new TerraformData(this, node.name, {
+        triggersReplace: { address: node.address, hostKey: Fn.sha256(node.ssh.hostKey) },
+        provisioners: [
+          {
+            type: "remote-exec",
+            inline: [`#!/bin/sh\numask 077; mkdir -p ${FOLDER}/run`],
+            connection: sshConnection(node, { privateKey, scriptPath: `./${FOLDER}-%RAND%.sh` }),
+          },
+          {
+            type: "remote-exec",
+            inline: [script],
+            // Terraform overwrites a finished script with an empty file. Two removed folders deep, that leaves nothing.
+            connection: sshConnection(node, { privateKey, scriptPath: `./${FOLDER}/run/%RAND%.sh` }),
+          },
+        ],
+        dependsOn,
+      });
+    });
+  }
+}
+
+function checkScript(env: Environment, { name }: ClusterNode): string {
+  return [
+    "#!/bin/sh\nset -eu",
+    `trap 'rm -rf ${FOLDER} ${FOLDER}-*.sh' EXIT`,
+    ...formatSettings({ node: name, ...ownershipSettings(env) }),
+    AS_ROOT,
+    REFUSE_FOREIGN_NODE,
+  ].join("\n");
+}

@@ -1,0 +1,15 @@
+/** Node: may foundation install its agents here? The deploy applies the same rule. */
+import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
+import { fail, inconclusive, pass, type Outcome } from "../check";
+import type { NodeFacts } from "../probe/facts";
+
+export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {
+  if (!foreign)
+    return inconclusive(
+      "processes and data directories could not be listed",
+      "Give the login sudo without a password (see the check login); apt-get install -y procps",
+    );
+  if (foreign.length > 0)
+    return fail(`not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`, FOREIGN_AGENT_FIX);
+  return pass(marked ? "deployed by the platform" : "no agent, unit or Raft directory");
+}
