@@ -26,7 +26,7 @@ export type ImageRole = (typeof IMAGE_ROLES)[number];
 export interface LockedImage {
   /** `sha256:` and 64 hex digits, as the registry names the manifest. Null: not resolved yet. */
   readonly digest: string | null;
-  /** What the digest was resolved from: a git revision or an upstream version; for people only. */
+  /** What the digest was resolved from: a git revision or an upstream version. */
   readonly source: string | null;
 }
 export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
@@ -84,7 +84,29 @@ function entryErrors(role: string, value: unknown): string[] {
   return errors;
 }
 
+/** The maintained fork of MinIO. One image has the server and `mc`. */
+export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-10-26T00-00-00Z" } as const;
+
+/** Shell word for the object store's server, in Silo's image or in a mirrored MinIO image. */
+export const OBJECT_SERVER = '"$(command -v silo || echo minio)"';
+
+/** Repositories of the MinIO tags that lock files of earlier releases name. */
+const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
+  ["RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
+  ["RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
+]);
+
+/** The repository that a pinned digest belongs to. A MinIO digest stays MinIO's until Silo is resolved: the nodes still have that image. */
+export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {
+  return repository === SILO.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;
+}
+
 /** `repository@digest`; without a digest, the one that no image has. */
 export function imageReference(repository: string, image: LockedImage): string {
-  return `${repository}@${image.digest ?? UNPINNED_DIGEST}`;
+  return `${pinnedRepository(repository, image)}@${image.digest ?? UNPINNED_DIGEST}`;
+}
+
+/** The platform that images must have: that of the nodes' Nomad archive, which doctor compares with each node. */
+export function nodePlatform({ versions }: { readonly versions: { readonly nomad: { readonly url: string } } }): string {
+  return /arm64|aarch64/.test(versions.nomad.url) ? "linux/arm64" : "linux/amd64";
 }

@@ -21,8 +21,9 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
   --only <name>[,<name>]      of ${Object.keys(APP_IMAGES).join(", ")}; default all
   --catalog <JSON>            {"gold":[...],"crypto":[...]}: the environment's markets; the frontend needs it
   --api-base-url <URL>        of the API as the frontend reaches it; some of its pages read it where they are built
+  --platform <os/arch>        of the nodes, for example linux/amd64; default the engine's own
   --prefix <text>             before the name of an image; default tv-goldviewfx-
-  --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), UV_SYNC_ARGS, UV_VERSION; repeatable
+  --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), TORCH=cpu, FONTS=system, UV_SYNC_ARGS, UV_VERSION; repeatable
   --ca-file <file>            authorities to trust while packages are downloaded, where a proxy signs TLS anew
   --dry-run                   print the commands, one JSON list a line, and run none`;
 
@@ -35,7 +36,7 @@ const MAY_BE_INLINED = {
 
 /**
  * The docker commands that build the images.
- * @param {{ source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] }, apiBaseUrl?: string, prefix?: string, buildArgs?: Record<string, string> }} options
+ * @param {{ source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] }, apiBaseUrl?: string, platform?: string, prefix?: string, buildArgs?: Record<string, string> }} options
  * @throws Error that lists everything that is wrong with the options
  */
 export function buildCommands({
@@ -44,6 +45,7 @@ export function buildCommands({
   only = Object.keys(APP_IMAGES),
   catalog,
   apiBaseUrl,
+  platform,
   prefix = "tv-goldviewfx-",
   buildArgs = {},
 }) {
@@ -84,6 +86,7 @@ export function buildCommands({
       image: `${prefix}${name}:${tag}`,
       args: [
         "build",
+        ...platformArguments(platform),
         "--file",
         dockerfile,
         "--tag",
@@ -93,6 +96,11 @@ export function buildCommands({
       ],
     };
   });
+}
+
+/** @param {string | undefined} platform @returns {string[]} */
+function platformArguments(platform) {
+  return platform ? ["--platform", platform] : [];
 }
 
 function frontendArguments({ gold, crypto }, apiBaseUrl) {
@@ -131,7 +139,7 @@ function commitTimeOf(source) {
 }
 
 /** Bases that trust more authorities, by build argument. Only build stages start from them: what runs trusts what its own base does. */
-async function trustingBases(names, caFile, buildArgs, report) {
+async function trustingBases(names, caFile, { buildArgs = {}, platform }, report) {
   const bases = {};
   for (const [argument, standard] of names.flatMap((name) => Object.entries(APP_IMAGES[name]))) {
     if (bases[argument]) continue;
@@ -142,7 +150,7 @@ async function trustingBases(names, caFile, buildArgs, report) {
       const file = "/usr/local/share/build-ca.pem";
       bases[argument] = `gvfx-build/${base.replace(/[^a-z0-9]+/gi, "-").toLowerCase()}:trusting`;
       await docker(
-        ["build", "--tag", bases[argument], "--file", "-", context],
+        ["build", ...platformArguments(platform), "--tag", bases[argument], "--file", "-", context],
         report,
         `FROM ${base}\nCOPY ca.pem ${file}\nENV NODE_EXTRA_CA_CERTS=${file} SSL_CERT_FILE=${file} PIP_CERT=${file}\n`,
       );
@@ -161,7 +169,7 @@ export async function buildAppImages({ caFile, report = () => undefined, ...opti
   const only = options.only ?? Object.keys(APP_IMAGES);
   // Wrong options are told before anything is built.
   buildCommands(options);
-  const bases = caFile ? await trustingBases(only, caFile, options.buildArgs ?? {}, report) : {};
+  const bases = caFile ? await trustingBases(only, caFile, options, report) : {};
   const built = [];
   for (const { image, args } of buildCommands({ ...options, buildArgs: { ...options.buildArgs, ...bases } })) {
     const started = Date.now();
@@ -198,6 +206,7 @@ function optionsFrom(argv) {
       only: { type: "string" },
       catalog: { type: "string" },
       "api-base-url": { type: "string" },
+      platform: { type: "string" },
       prefix: { type: "string" },
       "build-arg": { type: "string", multiple: true },
       "ca-file": { type: "string" },
@@ -212,6 +221,7 @@ function optionsFrom(argv) {
     ...(values.only ? { only: values.only.split(",") } : {}),
     ...(values.catalog ? { catalog: JSON.parse(values.catalog) } : {}),
     ...(values["api-base-url"] ? { apiBaseUrl: values["api-base-url"] } : {}),
+    ...(values.platform ? { platform: values.platform } : {}),
     ...(values.prefix ? { prefix: values.prefix } : {}),
     buildArgs: Object.fromEntries(
       (values["build-arg"] ?? []).map((text) => [text.split("=")[0], text.slice(text.indexOf("=") + 1)]),

@@ -52,6 +52,8 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           // On for any non-empty value. The way to Postgres is the tailnet, which encrypts.
           DO_NOT_REQUIRE_SSL: "true",
           DISABLE_BEACON: "true",
+          // Old revisions stay in Postgres, and in every backup, for 14 days by default. Convex's own compose file uses two.
+          DOCUMENT_RETENTION_DELAY: String(Duration.days(2).seconds),
           // All five and the region: any one missing falls back silently to local disk, which a restart loses.
           AWS_REGION: "us-east-1",
           ...CONVEX_BUCKETS,

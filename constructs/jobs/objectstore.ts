@@ -4,7 +4,7 @@
  * backup always finds the objects that its rows name.
  */
 import { vaultRole } from "../../contracts/identity";
-import { imageReference, type ImageLock } from "../../contracts/images";
+import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -152,7 +152,7 @@ if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
   echo "minio: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
   exit 78
 fi
-exec minio server /data
+exec ${OBJECT_SERVER} server /data
 `;
 
 /**

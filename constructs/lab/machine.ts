@@ -135,6 +135,8 @@ export class LabMachine extends Construct {
       TS_STATE_DIR: "/var/lib/tailscale",
       TS_USERSPACE: "false",
       TS_ACCEPT_DNS: "false",
+      // The image defaults to iptables-legacy, which many current kernels lack.
+      TS_DEBUG_FIREWALL_MODE: "auto",
     };
     return new Container(this, "member", {
       ...this.place(props),

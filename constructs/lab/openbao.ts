@@ -38,7 +38,7 @@ export class OpenBao extends Construct {
       name: "openbao",
       address,
       image: network.lab.images.openbao,
-      entrypoint: ["/bin/bao"],
+      entrypoint: ["/usr/bin/bao"],
       command: ["server", "-config=/openbao/config/server.hcl"],
       env: { BAO_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.vault}`, BAO_CACERT: CA },
       files: [

@@ -122,7 +122,10 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
     entrypoint: ["/bin/postgres_exporter"],
-    args: ["--disable-default-metrics", "--disable-settings-metrics", "--extend.query-path=/local/queries.json"],
+    // Versions before 0.20 read this; 0.20 replaced the matching flag with one that they reject.
+    env: { PG_EXPORTER_DISABLE_SETTINGS_METRICS: "true" },
+    // The wal collector needs pg_monitor, which the app's role must not have.
+    args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],
     ports: ["postgres"],
     templates: [
       asItIs("queries.json", stableJson(exporterQueries(env), 2)),

@@ -48,7 +48,8 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
   return [
     {
       name: "gvfx_postgres",
-      sql: "SELECT count(*) AS connections, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes FROM pg_stat_activity WHERE backend_type = 'client backend'",
+      // pg_stat_activity hides the backend type of other roles' sessions from an ordinary role.
+      sql: "SELECT sum(numbackends) AS connections, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes FROM pg_stat_database",
       labels: [],
       numbers: ["connections", "bytes"],
     },

@@ -40,7 +40,7 @@ export const labSchema = z.strictObject({
     exchange: image("gvfx-lab/exchange:lab"),
     consul: image("hashicorp/consul:1.21.4"),
     openbao: image("openbao/openbao:2.7.2"),
-    registry: image("registry:2"),
+    registry: image("registry:3"),
   }),
   /** The lab's own tailnet. Left out: the container network stands for it, and nothing is denied. */
   tailnet: z

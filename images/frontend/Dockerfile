@@ -35,6 +35,11 @@ WORKDIR /workspace/frontend
 # standalone output, which is set here in case the app's settings change.
 RUN mv next.config.mjs next.config.app.mjs \
     && printf '%s\n' 'import app from "./next.config.app.mjs";' 'export default { ...app, output: "standalone", generateBuildId: () => process.env.REVISION, typescript: { ...app.typescript, ignoreBuildErrors: true } };' > next.config.mjs
+# "google": the build downloads the app's fonts. "system": each font loader becomes a no-op, so the build needs no internet.
+ARG FONTS=google
+RUN case "$FONTS" in google) exit 0 ;; system) ;; *) echo "FONTS is $FONTS. Fix: use google or system" >&2; exit 1 ;; esac \
+    && grep -rlZ next/font/google src | xargs -0r sed -i -E \
+      's#^import (\{[^}]*\}) from .next/font/google.;?#const \1 = new Proxy({}, { get: () => () => ({ className: "", variable: "" }) });#'
 # Without the catalog the pages would show the app's built-in pairs, without any error.
 RUN test -n "$NEXT_PUBLIC_MARKET_GOLD_PAIRS" && test -n "$NEXT_PUBLIC_MARKET_CRYPTO_PAIRS" \
     || { echo "NEXT_PUBLIC_MARKET_GOLD_PAIRS and NEXT_PUBLIC_MARKET_CRYPTO_PAIRS must be given as build arguments (contracts/markets.ts)" >&2; exit 1; } \

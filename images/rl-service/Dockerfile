@@ -12,9 +12,25 @@ RUN pip install --no-cache-dir --root-user-action ignore "uv==${UV_VERSION}"
 ENV UV_PYTHON_DOWNLOADS=never UV_PYTHON_PREFERENCE=only-system UV_PROJECT_ENVIRONMENT=/opt/venv UV_LINK_MODE=copy UV_COMPILE_BYTECODE=1 UV_NO_CACHE=1 PYC_INVALIDATION_MODE=UNCHECKED_HASH
 WORKDIR /workspace
 COPY backend/rl-service/pyproject.toml backend/rl-service/uv.lock ./
-# "ml" is PyTorch and the backtester, several GB with CUDA; without them the service does not start, or its /health is 503.
+# "locked": PyTorch as in uv.lock, with CUDA on x86-64. "cpu": the same version without CUDA, from conda-forge.
+ARG TORCH=locked
+ARG RATTLER_VERSION=0.28.0
+# For "cpu", /opt/venv starts as a conda environment with Python and PyTorch. Everything else still comes from uv.lock.
+RUN case "$TORCH" in locked) exit 0 ;; cpu) ;; *) echo "TORCH is $TORCH. Fix: use locked or cpu" >&2; exit 1 ;; esac \
+    && pip install --no-cache-dir --root-user-action ignore "py-rattler==${RATTLER_VERSION}" \
+    && printf '%s\n' \
+      'import asyncio, sys, tomllib, rattler' \
+      'locked = {p["name"]: p["version"] for p in tomllib.load(open("uv.lock", "rb"))["package"]}' \
+      'specs = ["python %d.%d.*" % sys.version_info[:2], "pytorch ==%s cpu_generic*" % locked["torch"]]' \
+      'records = asyncio.run(rattler.solve(["conda-forge"], specs, virtual_packages=rattler.VirtualPackage.detect()))' \
+      'asyncio.run(rattler.install(records, "/opt/venv", show_progress=False))' | XDG_CACHE_HOME=/tmp/cache python - \
+    && rm -rf /tmp/cache /opt/venv/include
+# "ml" is PyTorch and the backtester; without them the service does not start, or its /health is 503.
 ARG UV_SYNC_ARGS="--extra ml"
-RUN uv sync --frozen --no-dev --no-install-project $UV_SYNC_ARGS \
+RUN if [ "$TORCH" = cpu ]; then \
+      uv export --quiet --frozen --no-dev --no-emit-project --prune torch $UV_SYNC_ARGS --output-file requirements.txt \
+      && uv pip install --python /opt/venv/bin/python --no-deps --require-hashes --requirements requirements.txt; \
+    else uv sync --frozen --no-dev --no-install-project $UV_SYNC_ARGS; fi \
     # With today's dates, the same packages would be another layer tomorrow.
     && find /opt/venv -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 

@@ -1,5 +1,3 @@
-# Prometheus and its exporter for Postgres as Debian packages them, where their official images have them. With access to
-# Docker Hub, those do as well (lab.sources in environments/lab.ts).
+# Prometheus as Debian packages it. With access to Docker Hub, prom/prometheus works too (lab.sources in environments/lab.ts).
 FROM debian:bookworm-slim
-RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus prometheus-postgres-exporter && rm -rf /var/lib/apt/lists/*
-RUN ln -s prometheus-postgres-exporter /usr/bin/postgres_exporter
+RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus && rm -rf /var/lib/apt/lists/*

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Builds the lab's own images: the node, restic, Postgres and the doubles. `node scripts/lab/images.mjs [name...]`, default all.
+// Builds the lab's own images: the node, restic, Prometheus and the doubles. `node scripts/lab/images.mjs [name...]`, default all.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -63,10 +63,14 @@ function contextHash(folder) {
  */
 export async function buildImage(name, report, { tag = "lab", buildArgs = {} } = {}) {
   const context = await buildContext(name);
-  for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm))
+  // The context of a base is part of the hash: a changed base rebuilds what starts from it.
+  let contexts = contextHash(context);
+  for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm)) {
     await buildImage(base, report);
+    contexts += contextHash(join(context, "..", base));
+  }
   const image = `gvfx-lab/${name}:${tag}`;
-  const hash = createHash("sha256").update(contextHash(context)).update(JSON.stringify(buildArgs)).digest("hex");
+  const hash = createHash("sha256").update(contexts).update(JSON.stringify(buildArgs)).digest("hex");
   const present = spawnSync(
     "docker",
     ["image", "inspect", "--format", '{{index .Config.Labels "gvfx.context"}}', image],

@@ -35,6 +35,15 @@ export function registryName(host: string): string {
 
 const tokenSchema = z.object({ token: z.string().optional(), access_token: z.string().optional() });
 
+const platformSchema = z.object({ os: z.string(), architecture: z.string() });
+const manifestSchema = z.union([
+  z.object({ manifests: z.array(z.object({ digest: z.string(), platform: platformSchema.optional() })) }),
+  z.object({ config: z.object({ digest: z.string() }) }),
+]);
+
+/** A blob is served by a CDN or an object store, one or two redirects away. */
+const MAX_REDIRECTS = 5;
+
 export class RegistryClient {
   private probed: Promise<RegistryState> | undefined;
 
@@ -74,15 +83,45 @@ export class RegistryClient {
    * @throws UnexpectedAnswer with status 401 or 403 when it may not be read
    */
   async digest(repository: string, reference: string): Promise<string | undefined> {
+    const answer = await this.get(repository, `manifests/${reference}`);
+    return answer && digestOf(answer);
+  }
+
+  /**
+   * Manifest digests by platform, such as "linux/amd64"; undefined when the registry lacks the image.
+   * @throws UnexpectedAnswer with status 401 or 403 when it may not be read
+   */
+  async platforms(repository: string, reference: string): Promise<ReadonlyMap<string, string> | undefined> {
+    const answer = await this.get(repository, `manifests/${reference}`);
+    if (!answer) return undefined;
+    const manifest = manifestSchema.parse(json(answer, this.host));
+    if ("manifests" in manifest)
+      return new Map(
+        manifest.manifests
+          // Attestations are listed as unknown/unknown.
+          .flatMap(({ digest, platform }) => (platform && platform.os !== "unknown" ? [[formatPlatform(platform), digest] as const] : []))
+          // Of several variants, the first one wins.
+          .reverse(),
+      );
+    const config = await this.get(repository, `blobs/${manifest.config.digest}`);
+    return config && new Map([[formatPlatform(platformSchema.parse(json(config, this.host))), digestOf(answer)]]);
+  }
+
+  /** A manifest or a blob; undefined when there is none. */
+  private async get(repository: string, path: string): Promise<Answer | undefined> {
     const { scheme } = await this.state();
-    const url = `${scheme}://${this.host}/v2/${repository}/manifests/${reference}`;
-    const first = await request(url, { ...this.transport, headers: { accept: MANIFESTS } });
-    const answer =
-      first.status === 401 ? await this.authenticated(url, first, scheme, repository, { accept: MANIFESTS }) : first;
+    const headers = { accept: MANIFESTS };
+    let url = `${scheme}://${this.host}/v2/${repository}/${path}`;
+    const first = await request(url, { ...this.transport, headers });
+    let answer = first.status === 401 ? await this.authenticated(url, first, scheme, repository, headers) : first;
+    for (let hops = 0; hops < MAX_REDIRECTS && answer?.headers.location && answer.status !== 200; hops++) {
+      url = new URL(answer.headers.location, url).href;
+      // The location is signed, and may be another host: credentials stay with the registry.
+      answer = await request(url, { ...this.transport, headers });
+    }
     if (answer?.status === 404) return undefined;
     if (answer?.status !== 200) throw new UnexpectedAnswer(answer?.status ?? 401, `${this.host}/${repository}`);
-    // Computed from the bytes, not taken from a header.
-    return `sha256:${createHash("sha256").update(answer.text).digest("hex")}`;
+    return answer;
   }
 
   private async probe(): Promise<RegistryState> {
@@ -136,6 +175,15 @@ export class RegistryClient {
       headers: { ...headers, authorization: `Bearer ${token ?? accessToken ?? ""}` },
     });
   }
+}
+
+/** Computed from the bytes, not taken from a header. */
+function digestOf({ text }: Answer): string {
+  return `sha256:${createHash("sha256").update(text).digest("hex")}`;
+}
+
+function formatPlatform({ os, architecture }: z.infer<typeof platformSchema>): string {
+  return `${os}/${architecture}`;
 }
 
 interface Challenge {

@@ -10,7 +10,7 @@ import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { RunFolder } from "./run-folder";
 
-const IMAGE = "minio/minio:RELEASE.2025-09-07T16-13-09Z";
+const IMAGE = "pgsty/silo:RELEASE.2026-10-26T00-00-00Z";
 const CONTAINER = `gvfx-test-s3-${process.pid}`;
 const BUCKET = "gvfx-backups";
 const KEY_ID = "backup-key-id";

@@ -27,10 +27,15 @@ class World {
   /** What the registry keeps of a push instead. */
   keeps: string | undefined;
 
+  /** Platform of the engine's images, and what registries have of an image. */
+  platform = "linux/amd64";
+  platforms = new Map([["linux/arm64", digestOf(6)], ["linux/amd64", digestOf(4)]]);
+
   engine = {
     call: async (args: readonly string[]) => {
       this.calls.push(args.slice(0, 3).join(" "));
       const answer = (status: number, output = "", complaint = "") => ({ status, output, complaint });
+      if (args[3]?.includes(".Architecture")) return answer(0, this.platform);
       if (args[0] === "image") {
         const image = this.local.get(args.at(-1)!);
         return image
@@ -63,6 +68,7 @@ class World {
   reached = true;
 
   registry = (_env: unknown, host: string) => ({
+    platforms: async () => this.platforms,
     digest: async (repository: string, reference: string) => {
       if (!this.reached) throw new Error(`${host}: getaddrinfo ENOTFOUND ${host}`);
       return this.remote.get(`${host}/${repository}:${reference}`);
@@ -142,6 +148,8 @@ test("the build gets the environment's pairs, and only what is asked for", async
     JSON.stringify({ gold: environment.markets.gold, crypto: environment.markets.crypto }),
     "--api-base-url",
     "http://gvfx-api.service.consul:8787",
+    "--platform",
+    "linux/amd64",
     "--build-arg",
     "NODE_IMAGE=node:22",
   ]);
@@ -178,7 +186,7 @@ test("what was not built is not pushed", () => pushes("not built"));
 
 test("resolve pins what tags are now, all or none", async () => {
   world.remote.set("docker.io/library/postgres:17-bookworm", digestOf(1));
-  world.remote.set("docker.io/minio/minio:RELEASE.1", digestOf(2));
+  world.remote.set("docker.io/pgsty/silo:RELEASE.1", digestOf(2));
   const args = ["postgres=17-bookworm", "minio=RELEASE.1"];
   expectSaid("resolve", args, await images(["resolve", ...args]));
   expect([lock().postgres, lock().minio]).toEqual([
@@ -196,6 +204,24 @@ test("resolve pins what tags are now, all or none", async () => {
   expect(lock().haproxy.digest).toBeNull();
 });
 
+test("an arm64-only image is neither pushed, mirrored nor pinned for amd64 nodes", async () => {
+  await built();
+  world.platform = "linux/arm64";
+  world.platforms.delete("linux/amd64");
+  world.remote.set("docker.io/library/haproxy:lts", digestOf(1));
+  for (const [name, ...args] of [
+    ["push", "--source", "/app"],
+    ["resolve", "haproxy=lts"],
+    ["mirror", "--role", "backend", "--from", `theirs@${digestOf(1)}`],
+  ])
+    expectSaid(name, args, await images([name, ...args]), "another platform");
+  expect(world.calls.filter((call) => call.startsWith("push"))).toEqual([]);
+  // An engine that does not name the platform: the registry does.
+  world.platform = "/";
+  await images(["push", "--source", "/app"]);
+  expect(() => lock()).toThrow(/ENOENT/);
+});
+
 describe("mirror", () => {
   const from = `postgres@${digestOf(3)}`;
   const mirrored = {
@@ -208,10 +234,11 @@ describe("mirror", () => {
     const args = ["--role", "postgres", "--from", from];
     expectSaid("mirror", args, await run(args));
     expect(world.calls).toEqual([
-      `pull ${from}`,
-      `tag ${from} registry.example.com/mirror/postgres:333333333333`,
+      `pull postgres@${digestOf(4)} --platform=linux/amd64`,
+      `tag postgres@${digestOf(4)} registry.example.com/mirror/postgres:444444444444`,
       "image inspect --format",
-      "push registry.example.com/mirror/postgres:333333333333",
+      "image inspect --format",
+      "push registry.example.com/mirror/postgres:444444444444",
     ]);
     expect(lock().postgres).toEqual({ digest: digestOf(7), source: `copy of ${from}` });
   });

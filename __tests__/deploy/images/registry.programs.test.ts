@@ -13,14 +13,14 @@ import { describeWithEngine } from "../../lab/frontend/double-container";
 const NAME = `gvfx-images-test-${process.pid}`;
 const BUILT = "tv-goldviewfx-backend";
 
-describeWithEngine("gvfx images against a registry", ["registry:2"], () => {
+describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
   const engine = new Engine();
   let folder: string;
   let host: string;
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-images-"));
-    await engine.text(["run", "--detach", "--name", NAME, "--publish", "127.0.0.1::5000", "registry:2"]);
+    await engine.text(["run", "--detach", "--name", NAME, "--publish", "127.0.0.1::5000", "registry:3"]);
     host = (await engine.text(["port", NAME, "5000"])).trim().split("\n")[0];
     for (
       let tries = 0;
@@ -50,7 +50,7 @@ describeWithEngine("gvfx images against a registry", ["registry:2"], () => {
       images: { ...environment.images, backend: `${host}/backend`, lockFile: join(folder, "lock.json") },
     };
     const build = () =>
-      engine.text(["build", "--tag", `${BUILT}:${tag}`, "-"], { input: `FROM scratch\nLABEL content="${content}"\n` });
+      engine.text(["build", "--platform", "linux/amd64", "--tag", `${BUILT}:${tag}`, "-"], { input: `FROM scratch\nLABEL content="${content}"\n` });
     await imagesCommand(() => env, {
       variables: {},
       write: (text) => lines.push(text),
@@ -70,6 +70,7 @@ describeWithEngine("gvfx images against a registry", ["registry:2"], () => {
     expect(await client.digest("backend", tag)).toBe(lock().digest);
     expect(await client.digest("backend", lock().digest!)).toBe(lock().digest);
     expect(await client.digest("backend", "another")).toBeUndefined();
+    expect(await client.platforms("backend", tag)).toEqual(new Map([["linux/amd64", lock().digest]]));
     const before = lock();
     await images(["push"], tag);
     expect(lock()).toEqual(before);

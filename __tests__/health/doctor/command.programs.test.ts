@@ -8,6 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { allChecks, doctorCommand, type DoctorSurroundings } from "../../../scripts/health/doctor/command";
 import type { Verdict } from "../../../scripts/health/doctor/check";
 import { expectTranscript } from "../../command/transcript";
+import { pinned } from "../../jobs/worked-example";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
@@ -72,6 +73,7 @@ beforeAll(async () => {
   for (const server of env.consul.servers)
     for (const port of [8300, 8301]) routes[`${server} ${port}`] = consulDouble.port;
 
+  place("/images.lock.json", JSON.stringify(pinned), 0o644);
   place("/etc/consul.d/ca.pem", certificates.ca, 0o644);
   place("/etc/nomad.d/vault-ca.pem", certificates.ca, 0o644);
   place("/etc/consul.d/gossip.key", `${Buffer.alloc(32, 7).toString("base64")}\n`, 0o600);

@@ -7,8 +7,8 @@ import { promisify } from "node:util";
 const ROOT = join(__dirname, "../../..");
 const IMAGES = {
   postgres: "postgres:17-bookworm",
-  minio: "minio/minio:RELEASE.2025-09-07T16-13-09Z",
-  mc: "minio/mc:RELEASE.2025-08-13T08-35-41Z",
+  minio: "pgsty/silo:RELEASE.2026-10-26T00-00-00Z",
+  mc: "pgsty/silo:RELEASE.2026-10-26T00-00-00Z",
   bun: "oven/bun:1-debian",
 } as const;
 const IMAGE = "gvfx-lab/convex:lab";

@@ -2,10 +2,8 @@
 FROM oven/bun:1-debian AS bun
 
 # The app keeps market data in a Postgres of the host.
-FROM gvfx-lab/postgres:lab
+FROM postgres:17-bookworm
 LABEL gvfx.double=true
-# A base image other than the official one may set it for its own programs.
-ENV LD_LIBRARY_PATH=
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends bash ca-certificates curl openssh-server procps tini \
  && rm -rf /var/lib/apt/lists/* /etc/ssh/ssh_host_*

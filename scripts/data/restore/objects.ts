@@ -1,4 +1,5 @@
 /** Objects go into the object store by its own protocol, and are read back from it: its files are nobody else's. */
+import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
 import { envFile, RUN_LABEL, script } from "./shell";
 
@@ -19,6 +20,8 @@ export interface ObjectLoad {
   readonly rootUser: string;
   readonly rootPassword: string;
 }
+
+const SERVE = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9000 /data`;
 
 /** What runs in the client's container. Keys come by its environment, and go on by standard input. */
 const LOAD = `set -eu
@@ -55,7 +58,7 @@ client=gvfx-restore-mc-$$
 rm -rf ${quoted(volume)} ${quoted(readBack)}
 mkdir -p ${quoted(volume)} ${quoted(readBack)} ${quoted(from)}
 chmod 0755 ${quoted(volume)}
-docker run --detach --name "$server" ${label} --network none --env-file "$secrets/env" --env MINIO_BROWSER=off --env MINIO_UPDATE=off --volume ${quoted(volume)}:/data --entrypoint minio ${quoted(serverImage)} server --address 127.0.0.1:9000 /data >/dev/null
+docker run --detach --name "$server" ${label} --network none --env-file "$secrets/env" --env MINIO_BROWSER=off --env MINIO_UPDATE=off --volume ${quoted(volume)}:/data --entrypoint /bin/sh ${quoted(serverImage)} -c ${quoted(SERVE)} >/dev/null
 if ! said=$(docker run --rm --name "$client" ${label} --network "container:$server" --env-file "$secrets/env" --env BUCKETS=${quoted(buckets.join(" "))} --env MC_CONFIG_DIR=/tmp/mc --volume ${quoted(from)}:/from:ro --volume ${quoted(readBack)}:/back --entrypoint /bin/sh ${quoted(clientImage)} -c ${quoted(LOAD)} 2>&1); then
   fail "the objects could not be loaded into MinIO: $(printf %s "$said" | tail -n 2 | tr '\\n' ' '); MinIO: $(docker logs --tail 2 "$server" 2>&1 | tr '\\n' ' ')"
 fi

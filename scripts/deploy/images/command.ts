@@ -3,7 +3,7 @@ import { resolve as absolute } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { serviceUrl } from "../../../constructs/jobs/app-environment";
-import { IMAGE_ROLES, type ImageRole, type LockedImage } from "../../../contracts/images";
+import { IMAGE_ROLES, nodePlatform, type ImageRole, type LockedImage } from "../../../contracts/images";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { framed, type Surroundings, type Task } from "../../command/frame";
@@ -14,6 +14,7 @@ import type { Door } from "../../systems/door";
 import { RegistryClient, registryName } from "../../systems/registry";
 import { run as runProgram } from "../../systems/run";
 import { lockFileOf, updateLock } from "./lock";
+import { requirePlatform } from "./platform";
 import { pushImage, type PushOptions } from "./push";
 import { homeOf } from "./reference";
 import { revisionTag } from "./revision";
@@ -59,9 +60,10 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
     build = (args, onLine) => runProgram(process.execPath, [ownFile("images/build.mjs"), ...args], { onLine }),
   } = surroundings;
   const run = framed(environment, surroundings);
-  const push = ({ door, complain: say }: Task): PushOptions => ({
+  const push = ({ env, door, complain: say }: Task): PushOptions => ({
     engine,
     registry: (host) => registry(door, host),
+    platform: nodePlatform(env),
     say,
     wait,
   });
@@ -95,7 +97,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
   sourced(command.command("build"))
     .description("build the app's images from a checkout, tagged by its commit")
     .option("--ca-file <file>", "authorities to trust while packages are downloaded, where a proxy signs TLS anew")
-    .option("--build-arg <KEY=value...>", "another base, UV_SYNC_ARGS, UV_VERSION")
+    .option("--build-arg <KEY=value...>", "TORCH=cpu, FONTS=system, another base, UV_SYNC_ARGS, UV_VERSION")
     .action(
       run(async ({ env, write, complain, now }, given: BuildFlags) => {
         const { source, only = APP_ROLES, allowDirty, caFile, buildArg = [] } = given;
@@ -106,7 +108,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
         await build(
           [
             ...["--source", folder, "--tag", tag, "--only", roles, "--catalog", catalog],
-            ...["--api-base-url", serviceUrl(env, "api")],
+            ...["--api-base-url", serviceUrl(env, "api"), "--platform", nodePlatform(env)],
             ...(caFile === undefined ? [] : ["--ca-file", caFile]),
             ...buildArg.flatMap((arg) => ["--build-arg", arg]),
           ],
@@ -153,7 +155,9 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
         const found = await Promise.all(
           wanted.map(async ({ role, tag }) => {
             const { host, repository } = homeOf(env.images[role]);
-            return { role, tag, digest: await registry(door, host).digest(repository, tag) };
+            const client = registry(door, host);
+            const digest = await client.digest(repository, tag);
+            return { role, tag, digest, platforms: digest ? await client.platforms(repository, digest) : undefined };
           }),
         ).catch((error: Error) => {
           throw new Error(
@@ -166,6 +170,8 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
           throw new Error(
             `not in the registry, and nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
           );
+        for (const { role, tag, platforms } of found)
+          requirePlatform(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
         pin(task, new Map(found.map(({ role, tag, digest }) => [role, { digest: digest!, source: tag }])));
       }),
     );
@@ -178,7 +184,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
     .addHelpText(
       "after",
       "\nFirst set images.<role> of the environment to a repository of your registry. " +
-        "The engine copies only this machine's platform:\n" +
+        "Only the nodes' platform is copied:\n" +
         "the copy of a multi-platform image has its own digest, which is pinned.",
     )
     .action(
@@ -195,10 +201,17 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
             `${target} is both the source and the target of the copy; ` +
               `set images.${role} of the environment to a repository of your own registry (${env.images.registry.host}) first`,
           );
-        const reference = `${target}:${digest.slice("sha256:".length, "sha256:".length + 12)}`;
+        const platform = nodePlatform(env);
+        const home = homeOf(origin);
+        // By the platform's own digest where possible: the engine may hold another platform under the index's digest.
+        // Where only the engine can log in to the origin, it selects the platform itself.
+        const platforms = await registry(task.door, home.host).platforms(home.repository, digest).catch(() => undefined);
+        if (platforms) requirePlatform(from, platforms.keys(), platform);
+        const selected = platforms?.get(platform) ?? digest;
+        const reference = `${target}:${selected.slice("sha256:".length, "sha256:".length + 12)}`;
         for (const args of [
-          ["pull", from],
-          ["tag", from, reference],
+          ["pull", `${origin}@${selected}`, `--platform=${platform}`],
+          ["tag", `${origin}@${selected}`, reference],
         ]) {
           const { status, complaint } = await engine.call(args);
           if (status !== 0)

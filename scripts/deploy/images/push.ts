@@ -3,11 +3,14 @@ import type { LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { Engine } from "../../systems/docker";
+import { requirePlatform } from "./platform";
 import { homeOf } from "./reference";
 
 export interface PushOptions {
   readonly engine: Pick<Engine, "call">;
-  readonly registry: (host: string) => Pick<RegistryClient, "digest">;
+  readonly registry: (host: string) => Pick<RegistryClient, "digest" | "platforms">;
+  /** Of the nodes, for example "linux/amd64". */
+  readonly platform: string;
   readonly say: (line: string) => void;
   readonly wait: (ms: number) => Promise<void>;
 }
@@ -28,7 +31,7 @@ function split(reference: string): readonly [repository: string, tag: string] {
  * @returns for the lock file
  * @throws Error when the tag is another image's, the push fails, or the registry then has another one
  */
-export async function pushImage(reference: string, { engine, registry, say, wait }: PushOptions): Promise<LockedImage> {
+export async function pushImage(reference: string, { engine, registry, platform, say, wait }: PushOptions): Promise<LockedImage> {
   const [repository, tag] = split(reference);
   const home = homeOf(repository);
   const client = registry(home.host);
@@ -37,11 +40,18 @@ export async function pushImage(reference: string, { engine, registry, say, wait
     throw new Error(
       `${reference} is not in this machine's engine; build it first: gvfx images build --source <checkout>`,
     );
+  // Before the push, which would use up the tag. The containerd image store may name no platform, so the registry is checked too.
+  const local = (await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])).output.trim();
+  if (/^\w+\/\w+$/.test(local)) requirePlatform(reference, [local], platform);
+  const lockEntry = async (digest: string): Promise<LockedImage> => {
+    requirePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
+    return { digest, source: tag };
+  };
   const there = await client.digest(home.repository, tag);
   if (there !== undefined) {
     if (own.includes(there)) {
       say(`${reference}: there already`);
-      return { digest: there, source: tag };
+      return lockEntry(there);
     }
     throw new ProblemError(
       "tag-of-another-image",
@@ -60,7 +70,7 @@ export async function pushImage(reference: string, { engine, registry, say, wait
         `Another client pushed the same tag, or the registry lost the image. ` +
         `Nothing was written to the lock file`,
     );
-  return { digest, source: tag };
+  return lockEntry(digest);
 }
 
 /** Digests that the engine has seen of an image in a repository; undefined when it has no such image. */
@@ -77,7 +87,7 @@ async function repoDigests(
 }
 
 /** @returns the digest that the engine says it pushed */
-async function pushed4times(reference: string, { engine, say, wait }: Omit<PushOptions, "registry">): Promise<string> {
+async function pushed4times(reference: string, { engine, say, wait }: Omit<PushOptions, "registry" | "platform">): Promise<string> {
   for (let tries = 1; ; tries++) {
     const { status, output, complaint } = await engine.call(["push", reference]);
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];

@@ -9,6 +9,7 @@ import { STATUS } from "../../command/status";
 import { fail, type Check } from "./check";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
+import { imageChecks } from "./checks/images";
 import { nodeChecks } from "./checks/nodes";
 import { registryChecks } from "./checks/registry";
 import { tailnetChecks } from "./checks/tailnet";
@@ -44,6 +45,7 @@ export function allChecks(env: Environment): Check[] {
     ...consulChecks(env),
     ...vaultChecks(env),
     ...registryChecks(env),
+    ...imageChecks(env),
     ...tailnetChecks(env),
     ...vultrChecks(env),
     ...hereChecks(env),

@@ -1,7 +1,7 @@
 /** What checks look through: one client a service, one look a node, shared by every check of it. */
 import type { Credentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
-import { RegistryClient } from "../../systems/registry";
+import { RegistryClient, registryName } from "../../systems/registry";
 import { TAILSCALE_API, TailscaleClient, type TailnetDevice } from "../../systems/tailscale";
 import { VaultClient } from "../../systems/vault";
 import { VULTR_API, VultrClient } from "../../systems/vultr";
@@ -25,6 +25,8 @@ export interface DoctorContext {
   /** The Vault server at one of `vault.servers`, or at `vault.address`. */
   vault(server?: string): VaultClient;
   readonly registry: RegistryClient;
+  /** Any registry. Only the environment's own gets the credentials. */
+  registryAt(host: string): RegistryClient;
   readonly vultr: VultrClient;
   /** Undefined without credentials. */
   readonly tailscale: TailscaleClient | undefined;
@@ -53,16 +55,14 @@ export function createContext(
   const looks = new Map<string, Promise<NodeFacts>>();
   let devices: Promise<TailnetDevice[]> | undefined;
   const { tailnet } = env;
+  const registry = new RegistryClient(reach(env.images.registry.host), { signal, ca: credentials.registryCa }, credentials.registry);
   return {
     env,
     credentials,
     consul: new ConsulClient(env.consul.address, { signal, ca: credentials.consulCa }, credentials.consulToken),
     vault: (server) => vaultAt(env, credentials, { signal, reach }, server),
-    registry: new RegistryClient(
-      reach(env.images.registry.host),
-      { signal, ca: credentials.registryCa },
-      credentials.registry,
-    ),
+    registry,
+    registryAt: (host) => (host === registryName(env.images.registry.host) ? registry : new RegistryClient(host, { signal })),
     vultr: new VultrClient(credentials.vultrKey, { signal }, apis.vultr),
     tailscale:
       tailnet.enabled && credentials.tailscale

@@ -96,7 +96,7 @@ function run() {
   };
   if (entrypoint === "restic")
     return done(spawnSync("restic", rest.map(onHost), { env, stdio: ["ignore", "inherit", "inherit"] }).status);
-  if (entrypoint === "/bin/sh") {
+  if (entrypoint === "/bin/sh" && !detach) {
     const server = load(config.network.replace("container:", ""));
     return done(
       spawnSync("/bin/sh", ["-c", scriptOnHost(rest[1])], {
@@ -106,7 +106,7 @@ function run() {
     );
   }
   if (!detach) fail(`the double of docker does not know ${image}`);
-  if (entrypoint === "minio") {
+  if (entrypoint === "/bin/sh") {
     mkdirSync(join(config.volumes[0][0], ".minio.sys"), { recursive: true });
     process.stdout.write(`${config.name}\n`);
     return;

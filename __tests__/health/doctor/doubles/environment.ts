@@ -1,4 +1,5 @@
 /** Production, with its addresses leading to doubles. */
+import { IMAGE_ROLES } from "../../../../contracts/images";
 import { Size } from "../../../../contracts/units";
 import { parseEnvironment } from "../../../../environments/parse";
 import { production } from "../../../../environments/example";
@@ -47,6 +48,9 @@ export function doubledEnvironment({ consul, vault, registry, files }: Addresses
     },
     images: {
       ...env.images,
+      // No test may reach a public registry.
+      ...Object.fromEntries(IMAGE_ROLES.map((role) => [role, `${host}/${role.toLowerCase()}`])),
+      lockFile: at("/images.lock.json"),
       registry: { host, credentials: { delivery: "node-file", path: at("/etc/nomad.d/registry.json") } },
       backend: `${host}/tv-goldviewfx-backend`,
       frontend: `${host}/tv-goldviewfx-frontend`,

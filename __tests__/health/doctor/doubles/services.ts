@@ -176,6 +176,8 @@ export function registry(state: RegistryState, self: () => string): Respond {
       return { status: 401, headers: { "www-authenticate": challenge } };
     const repository = /^\/v2\/(.+)\/tags\/list/.exec(path)?.[1];
     if (path === "/v2/") return { body: {} };
+    if (path.includes("/manifests/"))
+      return { body: { manifests: [{ digest: "sha256:1", platform: { os: "linux", architecture: "amd64" } }] } };
     return repository && state.repositories.includes(repository)
       ? { body: { name: repository, tags: [] } }
       : { status: 404 };

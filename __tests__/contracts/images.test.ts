@@ -1,0 +1,31 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { imageReference, nodePlatform, OBJECT_SERVER, SILO } from "../../contracts/images";
+
+const digest = `sha256:${"1".repeat(64)}`;
+
+test.each([
+  [SILO.image, SILO.tag, SILO.image],
+  [SILO.image, "RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
+  [SILO.image, "RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
+  ["registry.example.com/minio", "RELEASE.2025-09-07T16-13-09Z", "registry.example.com/minio"],
+])("%s, pinned from %s, runs %s", (repository, source, expected) => {
+  expect(imageReference(repository, { digest, source })).toBe(`${expected}@${digest}`);
+});
+
+test.each(["silo", "minio"])("the object store starts in an image whose server is %s", (name) => {
+  const PATH = mkdtempSync(join(tmpdir(), "gvfx-image-"));
+  try {
+    writeFileSync(join(PATH, name), `#!/bin/sh\necho ${name} "$1"`, { mode: 0o755 });
+    expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(`${name} server\n`);
+  } finally {
+    rmSync(PATH, { recursive: true });
+  }
+});
+
+test.each(["amd64", "arm64"])("nodes with Nomad for %s need images for it", (architecture) => {
+  const url = `https://example.com/nomad_2.0.5_linux_${architecture}.zip`;
+  expect(nodePlatform({ versions: { nomad: { url } } })).toBe(`linux/${architecture}`);
+});

@@ -1,0 +1,15 @@
+/** Keeps images that the nodes cannot run out of the lock file. */
+import { ProblemError } from "../../../contracts/problem";
+
+/** @throws ProblemError unless the image exists for the nodes' platform */
+export function requirePlatform(image: string, platforms: Iterable<string> | undefined, wanted: string): void {
+  const found = [...(platforms ?? [])];
+  if (found.includes(wanted)) return;
+  throw new ProblemError(
+    "wrong-platform",
+    { image, found, wanted },
+    `${image} is for ${found.join(", ") || "no known platform"}, and the nodes are ${wanted}\n` +
+      `Its containers would fail with "exec format error". Nothing was pinned.\n` +
+      `Fix: use an image for ${wanted}; gvfx images build makes the app's images for that platform on any machine`,
+  );
+}

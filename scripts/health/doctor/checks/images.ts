@@ -1,0 +1,71 @@
+/** Checks, from this machine, that each image is in its registry for the nodes' platform. */
+import { imageRolesOf, nodePlatform, pinnedRepository, SILO, type ImageRole, type LockedImage } from "../../../../contracts/images";
+import { imageLock } from "../../../../environments/files";
+import type { Environment } from "../../../../environments/schema";
+import { gvfxFor } from "../../../command/invocation";
+import { homeOf } from "../../../deploy/images/reference";
+import { UnexpectedAnswer } from "../../../systems/http";
+import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { DoctorContext } from "../context";
+import { ask } from "../explain";
+
+const BUILT_FROM_APP: readonly ImageRole[] = ["backend", "frontend", "rlService"];
+
+export function imageChecks(env: Environment): Check[] {
+  const lock = imageLock(env);
+  return imageRolesOf(env).map((role) => {
+    const image = pinnedRepository(env.images[role], lock[role]);
+    const { host } = homeOf(image);
+    const service = { name: host, address: `https://${host}`, public: true, look: `docker pull ${image}` };
+    return {
+      id: `images.${role}`,
+      target: "Images",
+      title: `${role} can be pulled`,
+      needs: [host],
+      run: (context) =>
+        ask(
+          service,
+          () => checkImage(context, role, image, lock[role]),
+          context.registryAt(host) === context.registry ? "registry.answers" : undefined,
+        ),
+    };
+  });
+}
+
+async function checkImage(context: DoctorContext, role: ImageRole, image: string, { digest }: LockedImage): Promise<Outcome> {
+  const { env, credentials } = context;
+  const { host, repository } = homeOf(image);
+  const registry = context.registryAt(host);
+  const own = registry === context.registry;
+  const fix = suggestFix(env, role, image);
+  if (own && env.images.registry.credentials.delivery !== "none" && !credentials.registry)
+    return inconclusive("not checked: REGISTRY_USERNAME and REGISTRY_PASSWORD are not set", "Fix registry.pull first");
+  const denied = fail(`${image} was removed, or needs other credentials`, fix);
+
+  if (digest === null) {
+    const verdict = await registry.pull(repository);
+    // The operator's own registry is empty until the first push.
+    if (verdict === "refused" || (verdict === "no-such-repository" && !own)) return denied;
+    return inconclusive(`${image} is not pinned yet`, fix);
+  }
+  try {
+    const platforms = await registry.platforms(repository, digest);
+    const wanted = nodePlatform(env);
+    if (!platforms) return fail(`${image}@${digest} is not in the registry`, fix);
+    return platforms.has(wanted)
+      ? pass(`${image}, ${wanted}`)
+      : fail(`${image} is pinned for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
+  } catch (error) {
+    // Docker Hub answers 401 for a repository that does not exist.
+    if (error instanceof UnexpectedAnswer && [401, 403].includes(error.status)) return denied;
+    throw error;
+  }
+}
+
+function suggestFix({ name }: Environment, role: ImageRole, image: string): string {
+  const images = `${gvfxFor(name)} images`;
+  if (BUILT_FROM_APP.includes(role)) return `${images} build --source <checkout>; ${images} push --source <checkout>`;
+  if (/^((docker|quay)\.io\/)?minio\//.test(image))
+    return `MinIO withdrew its images. Set images.${role} to "${SILO.image}", then: ${images} resolve ${role}=${SILO.tag}`;
+  return `${images} resolve ${role}=${image === SILO.image ? SILO.tag : "<tag>"}`;
+}
