@@ -1,7 +1,11 @@
 /** The real app in place of its doubles: images built from a checkout. */
+import { join } from "node:path";
+import { containerName } from "../../constructs/lab/names";
 import type { ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
+import { readText } from "../../contracts/text-file";
 import type { Environment, Lab } from "../../environments/schema";
+import { Engine } from "../systems/docker";
 import { run } from "../systems/run";
 
 /** Tag of images that were built from a checkout. */
@@ -13,7 +17,7 @@ const FROM_CHECKOUT = { backend: "backend", frontend: "frontend", rlService: "rl
 /** A checkout, and which of its images take the place of their doubles. */
 export interface AppSource {
   readonly checkout: string;
-  /** @default all three; the RL service alone downloads some 4 GB */
+  /** @default all three */
   readonly only?: readonly string[];
   /** Image of the real Convex, which runs the checkout's functions. @default the double, which has its own */
   readonly convex?: string;
@@ -85,7 +89,18 @@ export async function buildAppImages(
     builtImages(source).join(","),
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
+    // A lab has no GPU, and may have no way to Google's fonts.
+    ...["--build-arg", "TORCH=cpu", "--build-arg", "FONTS=system"],
     ...(source.caFile ? ["--ca-file", source.caFile] : []),
   ];
   await run(process.execPath, ["images/build.mjs", ...options], { onLine, log: ".gvfx/lab/logs/app-images.log" });
+}
+
+/** Replaces the legacy host's double of the start script with the app's own. Once: the operator may edit it afterwards. */
+export async function installStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
+  const script = "scripts/daemonize-backend.sh";
+  const replace = 'text=$(cat); if grep -q "^# gvfx double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
+  await new Engine().text(["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`], {
+    input: readText(join(checkout, script)).replaceAll("\r\n", "\n"),
+  });
 }

@@ -4,7 +4,7 @@ import { selectorOf } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { labAccess, stackOutputs } from "../systems/lab/credentials";
-import { appSources, buildAppImages, builtImages, type AppSource } from "./app-source";
+import { appSources, buildAppImages, builtImages, installStartScript, type AppSource } from "./app-source";
 import { LabRegistry } from "./registry";
 import { convexCli } from "../data/convex/cli";
 import { convexAccess } from "../data/convex/convex-access";
@@ -80,6 +80,7 @@ export async function labUp(
   };
   const machines: Steps = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
+    ...(appSource ? [{ title: "the app's start script to the legacy host", run: () => installStartScript(env, appSource) }] : []),
     deploy("foundation", "agents, TLS, ACLs, identities"),
     {
       title: "secrets in OpenBao",

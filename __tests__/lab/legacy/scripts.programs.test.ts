@@ -25,6 +25,9 @@ beforeEach(() => {
   bin = join(checkout, "bin");
   mkdirSync(bin);
   cpSync(scripts, join(checkout, "scripts"), { recursive: true });
+  // With a checkout of the app, the same tests run on its own script: they hold the double to the original.
+  const [app, script] = [process.env.GVFX_APP_SOURCE, "scripts/daemonize-backend.sh"];
+  if (app) writeFileSync(join(checkout, script), readFileSync(join(app, script)));
   for (const folder of ["backend/rl-service", "frontend", "convex"])
     mkdirSync(join(checkout, folder), { recursive: true });
   writeFileSync(join(checkout, "backend/.env"), "MARK='from the env file'\nRL_SERVICE_URL='http://127.0.0.1:9177'\n");

@@ -1,19 +1,5 @@
-/** Of the app's tables, those that a move looks at itself. As in the app, rows are not validated. */
-import { defineSchema, defineTable } from "convex/server";
+/** Gives a data move a schema to deploy. Rows may have any shape. */
+import * as server from "convex/server";
 import { v } from "convex/values";
 
-export default defineSchema(
-  {
-    ingestion_runs: defineTable({
-      id: v.string(),
-      source_type: v.string(),
-      source_id: v.optional(v.union(v.string(), v.null())),
-      feed: v.optional(v.union(v.string(), v.null())),
-      trigger: v.string(),
-      status: v.string(),
-      started_at: v.optional(v.string()),
-      finished_at: v.optional(v.union(v.string(), v.null())),
-    }),
-  },
-  { schemaValidation: false },
-);
+export default server.defineSchema({ ingestion_runs: server.defineTable(v.any()) }, { schemaValidation: false });

@@ -1,4 +1,4 @@
-/** ingestion_runs.ts and sync_runs.ts of the app. */
+/** Doubles of the app's functions ingestion_runs:* and sync_runs:*. */
 import { randomUUID } from "node:crypto";
 import type { Reader } from "../store/documents";
 import { fieldsOf, stripped } from "../values/document";
@@ -21,42 +21,38 @@ interface Run {
   readonly fields: Fields;
 }
 
+/** What a run reports, before it has reported anything. */
+const EMPTY_RESULT: Fields = {
+  ...Object.fromEntries(["new", "updated", "error"].map((kind) => [`${kind}_count`, 0])),
+  ...Object.fromEntries(Object.keys(quality).map((name) => [name, null])),
+};
+
+/** The defaults, with each given argument of the same name in their place. */
+function fillDefaults(defaults: Fields, args: Fields): Fields {
+  return Object.fromEntries(Object.entries(defaults).map(([name, value]) => [name, args[name] ?? value]));
+}
+
 /** Fields that every new run has, in both tables. */
 function newRun(args: Fields, now: string): Fields {
-  return {
-    id: randomUUID(),
-    status: args.status,
-    started_at: args.started_at ?? now,
-    finished_at: null,
-    new_count: args.new_count ?? 0,
-    updated_count: args.updated_count ?? 0,
-    error_count: args.error_count ?? 0,
-    error_summary: args.error_summary ?? null,
-    coverage_pct: args.coverage_pct ?? null,
-    missing_fields_count: args.missing_fields_count ?? null,
-    parse_confidence: args.parse_confidence ?? null,
-    created_at: now,
-    updated_at: now,
-  };
+  const times = { created_at: now, started_at: now, updated_at: now, finished_at: null };
+  return { id: randomUUID(), ...fillDefaults({ status: "running", ...times, ...EMPTY_RESULT }, args) };
 }
 
 const ingestionRun = (args: Fields, now: string): Fields => ({
   ...newRun(args, now),
-  source_type: args.source_type,
-  source_id: args.source_id ?? null,
-  feed: args.feed ?? null,
-  trigger: args.trigger,
+  ...fillDefaults({ trigger: null, feed: null, source_type: null, source_id: null }, args),
 });
+
+const clamp = (value: number, least: number, most: number): number => Math.max(least, Math.min(value, most));
 
 /** Newest first. With a feed, it looks among 25 times as many runs (100 to 1000), as the app does. */
 async function ingestionRuns(db: Reader, args: Fields, count: number): Promise<Run[]> {
-  const requested = Math.max(1, count);
   const equal: [string, string | null][] = [];
   if (args.source_type) {
     equal.push(["source_type", args.source_type as string]);
     if (args.source_id !== undefined) equal.push(["source_id", args.source_id as string | null]);
   }
-  const limit = args.feed === undefined ? requested : Math.min(1000, Math.max(requested * 25, 100));
+  const limit = args.feed === undefined ? count : clamp(count * 25, 100, 1000);
   const documents = await db.range({
     table: "ingestion_runs",
     equal,
@@ -67,7 +63,7 @@ async function ingestionRuns(db: Reader, args: Fields, count: number): Promise<R
   const runs = documents.map((document) => ({ document, fields: fieldsOf(document) }));
   return (args.feed === undefined ? runs : runs.filter(({ fields }) => (fields.feed ?? null) === args.feed)).slice(
     0,
-    requested,
+    count,
   );
 }
 
@@ -89,14 +85,15 @@ function list(collect: typeof ingestionRuns, args: QueryFunction["args"], defaul
     kind: "query",
     args: { ...args, page: v.optional(v.number), page_size: v.optional(v.number) },
     async run(db, given) {
-      const page = Math.max(1, (given.page as number | undefined) ?? 1);
-      const size = Math.min(250, Math.max(1, (given.page_size as number | undefined) ?? defaultSize));
-      const from = (page - 1) * size;
-      const runs = await collect(db, given, from + size);
-      return { data: runs.slice(from, from + size).map(({ fields }) => stripped(fields)), count: null };
+      const size = clamp(Number(given.page_size ?? defaultSize), 1, 250);
+      const end = size * clamp(Number(given.page ?? 1), 1, Infinity);
+      const runs = await collect(db, given, end);
+      return { data: runs.slice(end - size).map(({ fields }) => stripped(fields)), count: null };
     },
   };
 }
+
+const endRun = (status: Value, now: string): Fields => ({ status, updated_at: now, finished_at: now });
 
 function complete(table: string): MutationFunction {
   return {
@@ -114,18 +111,7 @@ function complete(table: string): MutationFunction {
       const [document] = await db.range({ table, equal: [["id", args.id as string]], limit: 1 });
       if (!document) return null;
       const now = new Date().toISOString();
-      const fields: Fields = {
-        status: args.status,
-        finished_at: now,
-        new_count: args.new_count,
-        updated_count: args.updated_count,
-        error_count: args.error_count,
-        error_summary: args.error_summary ?? null,
-        coverage_pct: args.coverage_pct ?? null,
-        missing_fields_count: args.missing_fields_count ?? null,
-        parse_confidence: args.parse_confidence ?? null,
-        updated_at: now,
-      };
+      const fields = { ...fillDefaults(EMPTY_RESULT, args), ...endRun(args.status, now) };
       await db.patch(table, [{ document, fields }]);
       return stripped({ ...fieldsOf(document), ...fields });
     },
@@ -159,37 +145,24 @@ const startIfIdle: MutationFunction = {
   },
   tables: () => ["ingestion_runs"],
   async run(db, args): Promise<Value> {
-    const nowMs = Date.now();
-    const now = new Date(nowMs).toISOString();
-    const timeoutMs = Math.max(0, (args.timeout_minutes as number | undefined) ?? 0) * 60_000;
-    const runs = await ingestionRuns(
-      db,
-      { source_type: args.source_type, source_id: args.source_id ?? null, feed: args.feed ?? null },
-      100,
-    );
-    const running = runs.filter(({ fields }) => fields.status === "running");
-    const age = ({ fields }: Run) =>
-      nowMs -
-      (typeof fields.started_at === "string" && fields.started_at ? new Date(fields.started_at).getTime() : Number.NaN);
+    const now = new Date().toISOString();
+    const minutes = Number(args.timeout_minutes ?? 0);
+    const cutoff = minutes > 0 ? Date.parse(now) - minutes * 60_000 : -Infinity;
+    const key = fillDefaults({ source_type: null, source_id: null, feed: null }, args);
+    const running = (await ingestionRuns(db, key, 100)).filter(({ fields }) => fields.status === "running");
     // A run whose start cannot be read is never stale: it blocks.
-    const stale = running.filter((run) => timeoutMs > 0 && age(run) > timeoutMs);
+    const stale = running.filter(({ fields }) => Date.parse(String(fields.started_at)) < cutoff);
     await db.patch(
       "ingestion_runs",
       stale.map(({ document, fields }) => ({
         document,
-        fields: {
-          status: "failed",
-          finished_at: now,
-          error_count: ((fields.error_count as number | undefined) ?? 0) + 1,
-          error_summary: "timeout",
-          updated_at: now,
-        },
+        fields: { ...endRun("failed", now), error_summary: "timeout", error_count: Number(fields.error_count ?? 0) + 1 },
       })),
     );
     const timedOut = stale.map(({ fields }) => fields.id).find((id) => typeof id === "string") ?? null;
     const active = running.find((run) => !stale.includes(run));
     if (active) return { created: false, reason: "running", run: stripped(active.fields), timed_out_run_id: timedOut };
-    const run = ingestionRun({ ...args, status: "running" }, now);
+    const run = ingestionRun(args, now);
     await db.insert("ingestion_runs", [run]);
     return {
       created: true,
@@ -239,7 +212,7 @@ export const RUN_FUNCTIONS: Functions = {
   ),
   "ingestion_runs:latest": latest,
   "sync_runs:create": create("sync_runs", { source_id: v.string, status: v.optional(v.string) }, (given, now) => ({
-    ...newRun({ status: given.status ?? "running" }, now),
+    ...newRun(given, now),
     source_id: given.source_id,
   })),
   "sync_runs:complete": complete("sync_runs"),
