@@ -6,11 +6,15 @@
 import { byContainer } from "../contracts/services";
 import { production } from "./example";
 import type { EnvironmentInput } from "./schema";
+import { OUTSIDE_NAME } from "./schema/lab";
 
 const REGISTRY = "100.127.0.41:5000";
 const EXCHANGE = "100.127.0.51";
 /** Address of the exchange outside the tailnet. */
 const PUBLIC = "203.0.113.51";
+/** The lab's machines have this machine's architecture. */
+const archive = (program: string): string =>
+  `https://${OUTSIDE_NAME}/${program}_linux_${process.arch === "arm64" ? "arm64" : "amd64"}.zip`;
 /** A node of the lab reserves little: each node counts the host's whole memory as its own. */
 const reserved = { cpuMhz: 200, memory: "256MiB", disk: "1GiB" };
 
@@ -23,8 +27,8 @@ export const labWithoutTailnet: EnvironmentInput = {
   // Both are in the machines' image: nothing is downloaded that a checksum could refuse.
   versions: {
     ...production.versions,
-    nomad: { ...production.versions.nomad, sha256: "f".repeat(64) },
-    consul: { ...production.versions.consul, sha256: "f".repeat(64) },
+    nomad: { ...production.versions.nomad, url: archive("nomad"), sha256: "f".repeat(64) },
+    consul: { ...production.versions.consul, url: archive("consul"), sha256: "f".repeat(64) },
   },
 
   nodes: [
@@ -262,6 +266,7 @@ export const labWithoutTailnet: EnvironmentInput = {
 /** The lab on a tailnet of its own, where the policy decides who reaches what. */
 export const lab: EnvironmentInput = {
   ...labWithoutTailnet,
+  consul: { ...labWithoutTailnet.consul, recursors: production.consul.recursors },
   tailnet: {
     enabled: true,
     name: "-",

@@ -18,6 +18,7 @@ import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
 import { hasTailnet } from "../constructs/tailnet/policy";
 import type { Environment, Lab } from "../environments/schema";
+import { OUTSIDE_NAME } from "../environments/schema/lab";
 
 export interface LabStackProps {
   readonly environment: Environment;
@@ -79,6 +80,7 @@ export class LabStack extends PlatformStack {
       name: "exchange",
       address: lab.exchange.tailnetAddress,
       image: built("exchange"),
+      aliases: [OUTSIDE_NAME],
       // Also when any will do: the provider keeps a variable that is no longer given.
       env: { KNOWN_ADDRESSES: known.join(" ") },
     });

@@ -1,6 +1,7 @@
 /** Who reaches what on the lab's tailnet, by real connections and real packet filters. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { containerAddress } from "../../constructs/lab/names";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, GVFX_LAB, inMachine, lab, labMissing } from "./lab-fixture";
@@ -47,6 +48,19 @@ describeUnless(missing, "access on the tailnet", () => {
     expect(reaches("witness", "vault")).toEqual([]);
     expect(reaches("exchange", "server-1")).toEqual([]);
     expect(seen.filter(({ from, reached }) => from === "guest" && reached)).toEqual([]);
+  });
+
+  test("no member has a route to the host, for a denied tailnet address or for the internet", async () => {
+    const { output } = await run("docker", ["ps", "--filter", `network=${lab.network.name}`, "--format", "{{.Names}}"]);
+    const members = output.trim().split("\n").filter((name) => !name.endsWith("-control"));
+    expect(members.length).toBeGreaterThan(10);
+    const exchange = containerAddress(lab, lab.exchange.tailnetAddress);
+    for (const member of members) {
+      // Route lookups only: nothing is sent.
+      const route = async (to: string) => (await run("docker", ["exec", member, "sh", "-c", `ip route get ${to} 2>&1; true`])).output;
+      expect(await route("100.127.0.250")).toMatch(/No route|unreachable/);
+      expect(await route("192.0.2.1")).toMatch(member.includes("exchange") ? /No route|unreachable/ : `via ${exchange} `);
+    }
   });
 
   test("a rule that an operator adds by hand shows", async () => {

@@ -84,8 +84,8 @@ function writeEnvironment(input: EnvironmentInput): void {
 
 /** What a command finds wrong with machines in containers and a worker that is still legacy's; everything else must be well. */
 const EXPECTED: Readonly<Record<string, RegExp>> = {
-  // A slow disk is this machine's, and nothing of the internet is resolved where there is none.
-  "npm run doctor": /^✗ fail +(synchronous writes|resolvers) /,
+  // A slow disk is this machine's.
+  "npm run doctor": /^✗ fail +synchronous writes /,
   "npm run gvfx -- smoke": /^✗ fail +every pair has recent rows in every live feed /,
 };
 

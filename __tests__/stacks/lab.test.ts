@@ -82,6 +82,11 @@ test("without a tailnet every machine is in a network that stands for one", () =
   rmSync(outdir, { recursive: true });
 });
 
+test("no machine resolves names through the host", () => {
+  for (const container of containers.filter((c) => c.networks_advanced))
+    expect(container).toMatchObject({ dns: expect.arrayContaining([expect.stringMatching(/^(100\.127\.0|198\.18\.127)\./)]) });
+});
+
 test("ports are published on loopback only, each once", () => {
   const published = containers.flatMap((c) => c.ports ?? []);
   expect(published).toHaveLength(environment.lab!.published.length);

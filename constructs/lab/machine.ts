@@ -4,6 +4,7 @@ import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
 import type { Lab } from "../../environments/schema";
+import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName } from "./names";
 import type { LabTailnet } from "./tailnet";
 
@@ -48,8 +49,10 @@ export interface LabMachineProps extends LabNetworkProps {
   readonly files?: readonly MachineFile[];
   /** Volumes by the path where they are mounted; each outlives the container, and goes with the stack. @default none */
   readonly volumes?: Readonly<Record<string, string>>;
-  /** Resolvers beyond the network's own. @default those of the host */
+  /** Resolvers beyond the network's own. @default none */
   readonly dns?: string[];
+  /** Further names in the network. @default none */
+  readonly aliases?: string[];
   /** Ports on loopback. @default those that the environment publishes for it; on a tailnet none, since the operator has a device there */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /** Command that exits 0 when the machine serves; the deploy waits for it. @default none: a started container is enough */
@@ -112,13 +115,13 @@ export class LabMachine extends Construct {
   }
 
   /** Its address in the container network, and its published ports. */
-  private place({ lab, name, address, dns, network, tailnet, published }: LabMachineProps): Partial<ContainerConfig> {
-    const ports = published ?? (tailnet ? [] : lab.published.filter((port) => port.machine === name));
+  private place(props: LabMachineProps): Partial<ContainerConfig> {
+    const { lab, name, address, dns, aliases, network } = props;
     return {
       hostname: name,
-      ...(dns ? { dns } : {}),
-      networksAdvanced: [{ name: network, ipv4Address: containerAddress(lab, address) }],
-      ports: ports.map(({ port, on }) => ({ internal: port, external: on, ip: LOOPBACK })),
+      dns: dns ?? [isolatedResolver(lab)],
+      networksAdvanced: [{ name: network, ipv4Address: containerAddress(lab, address), aliases }],
+      ports: publishedPorts(props).map(({ port, on }) => ({ internal: port, external: on, ip: LOOPBACK })),
     };
   }
 
@@ -146,7 +149,7 @@ export class LabMachine extends Construct {
       entrypoint: [
         "/bin/sh",
         "-c",
-        `${outward(props)}until [ -s ${key} ]; do sleep 0.2; done; exec /usr/local/bin/containerboot`,
+        `${isolationScript(props.lab, props.address, publishedPorts(props))}until [ -s ${key} ]; do sleep 0.2; done; exec /usr/local/bin/containerboot`,
       ],
       env: Object.entries(env).map(([variable, value]) => `${variable}=${value}`),
       upload: membership.files.map(({ path, content }) => ({ file: path, content })),
@@ -159,13 +162,9 @@ export class LabMachine extends Construct {
   }
 }
 
-/** Command that gives the exchange its public address, and other machines a route to it. */
-function outward({ lab, address }: LabMachineProps): string {
-  const { tailnetAddress, publicAddress } = lab.exchange;
-  if (publicAddress === undefined) return "";
-  return address === tailnetAddress
-    ? `ip address replace ${publicAddress}/32 dev lo; `
-    : `ip route replace ${publicAddress} via ${containerAddress(lab, tailnetAddress)}; `;
+/** A machine's ports on the host's loopback. */
+export function publishedPorts({ lab, name, tailnet, published }: Pick<LabMachineProps, "lab" | "name" | "tailnet" | "published">): NonNullable<LabMachineProps["published"]> {
+  return published ?? (tailnet ? [] : lab.published.filter((port) => port.machine === name));
 }
 
 /** Programs bind literal addresses, so a program starts only once the tailnet has assigned its address. */

@@ -4,7 +4,8 @@ import type { ContainerConfig } from "@cdktf/provider-docker/lib/container";
 import { Fn } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import { LabMachine, TUN, type LabNetworkProps, type MachineFile } from "./machine";
+import { isolationScript } from "./isolation";
+import { LabMachine, publishedPorts, TUN, type LabNetworkProps, type MachineFile } from "./machine";
 
 export interface LabNodesProps extends LabNetworkProps {
   readonly environment: Environment;
@@ -56,7 +57,8 @@ export class LabNodes extends Construct {
     super(scope, id);
     const { consul, vault, nomad, nodes, witness } = environment;
     const membership = network.tailnet?.membership;
-    const files = (name: string): MachineFile[] => [
+    const files = (name: string, address: string): MachineFile[] => [
+      { path: "/etc/lab-routes.sh", content: isolationScript(network.lab, address, publishedPorts({ ...network, name })) },
       ...login.filesOf(name, "/root"),
       { path: consul.gossipKeyFile, content: existing.consulGossipKey, mode: "0600" },
       { path: consul.caFile, content: existing.caPem },
@@ -84,7 +86,7 @@ export class LabNodes extends Construct {
         name,
         address: tailnetAddress,
         image,
-        files: files(name),
+        files: files(name, tailnetAddress),
         volumes: {
           "/var/lib/docker": "docker",
           [nomad.dataDir]: "nomad",
@@ -100,7 +102,7 @@ export class LabNodes extends Construct {
       address: witness.tailnetAddress!,
       image,
       command: NO_ENGINE,
-      files: files(witness.name),
+      files: files(witness.name, witness.tailnetAddress!),
       volumes: { [nomad.dataDir]: "nomad", [consul.dataDir]: "consul" },
       ...node,
       healthy: WITNESS_BOOTED,

@@ -78,9 +78,6 @@ export class LabTailnet extends Construct {
         // No logs go to Tailscale, and no router is asked for a port.
         TS_NO_LOGS_NO_SUPPORT: "true",
         TS_DISABLE_PORTMAPPER: "1",
-        ...(lab.exchange.publicAddress
-          ? { OUTSIDE: lab.exchange.publicAddress, OUTSIDE_BY: containerAddress(lab, lab.exchange.tailnetAddress) }
-          : {}),
       },
       files: [{ path: CA, content: authority.caPem }],
       keys: { volumeName: keys, containerPath: KEYS, readOnly: true },

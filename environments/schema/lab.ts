@@ -4,6 +4,9 @@ import { IMAGE_ROLES, METRICS_IMAGES, type ImageRole } from "../../contracts/ima
 import { byContainer } from "../../contracts/services";
 import { label, portNumber, tailnetAddress, withExample } from "./fields";
 
+/** The one name outside the tailnet that resolves in a lab. It leads to the exchange's double. */
+export const OUTSIDE_NAME = "outside.test";
+
 const image = (example: string) =>
   withExample(
     z.string().regex(/^[a-z0-9.-]+(:\d+)?(\/[a-z0-9._-]+)*:[A-Za-z0-9._-]+$/, "must be an image with a tag"),

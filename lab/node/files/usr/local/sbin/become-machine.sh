@@ -9,3 +9,5 @@ mount -o remount,rw /sys
 awk '$2 ~ "^/sys/fs/cgroup(/|$)" { print $2 }' /proc/self/mounts | while read -r mounted; do mount -o remount,rw,bind "$mounted"; done
 # The nf_tables variant, or the older one on a kernel that has only that.
 iptables --wait -nL >/dev/null 2>&1 || for program in iptables ip6tables; do update-alternatives --set "$program" "/usr/sbin/$program-legacy"; done
+# Before any service can send a packet (constructs/lab/isolation.ts).
+[ ! -e /etc/lab-routes.sh ] || sh /etc/lab-routes.sh

@@ -11,6 +11,6 @@ until [ -s "$key" ]; do
   sleep 0.2
   for key in "$state/key" "/keys/$1"; do [ ! -s "$key" ] || break; done
 done
-tailscale up --login-server="$CONTROL_SERVER" --auth-key="file:$key" --hostname="$1" --accept-dns=false
+tailscale up --login-server="$CONTROL_SERVER" --auth-key="file:$key" --hostname="$1"
 touch "$state/joined"
 rm -f "$state/key"

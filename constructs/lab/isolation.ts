@@ -1,0 +1,44 @@
+/**
+ * Keeps the lab's traffic on its container network, by routes inside the machines. Otherwise a packet for a denied tailnet
+ * address would take the host's routes, which on an operator's laptop lead to the real tailnet and the real exchange.
+ */
+import type { Lab } from "../../environments/schema";
+import { containerAddress } from "./names";
+
+/** The engine's own address in the network. */
+const ENGINE_GATEWAY = "0.0.0.1";
+const REPLY_TABLE = 100;
+
+/**
+ * Shell commands that replace a machine's default route before its programs start.
+ * @param published the machine's published ports
+ */
+export function isolationScript(lab: Lab, address: string, published: readonly { readonly port: number }[]): string {
+  const { tailnetAddress, publicAddress } = lab.exchange;
+  const isExchange = address === tailnetAddress;
+  return [
+    "set -e",
+    // The exchange's machine stands for the internet, and routes nothing further.
+    lab.tailnet && publicAddress && !isExchange
+      ? `ip route replace default via ${containerAddress(lab, tailnetAddress)}`
+      : "ip route replace unreachable default",
+    "ip route replace unreachable 100.64.0.0/10",
+    ...(publicAddress && isExchange ? [`ip address replace ${publicAddress}/32 dev lo`] : []),
+    ...(published.length > 0 ? routeReplies(lab, published) : []),
+    "",
+  ].join("\n");
+}
+
+/** An engine in a virtual machine may forward published ports from an address outside the network. Only replies go there. */
+function routeReplies(lab: Lab, published: readonly { readonly port: number }[]): string[] {
+  return [
+    `ip route replace default via ${containerAddress(lab, ENGINE_GATEWAY)} table ${REPLY_TABLE}`,
+    "ip rule add pref 6000 lookup main suppress_prefixlength 0",
+    ...published.map(({ port }) => `ip rule add pref 6001 ipproto 6 sport ${port} lookup ${REPLY_TABLE}`),
+  ];
+}
+
+/** Upstream for the engine's resolver, in place of the host's. Nothing answers there, so only the network's own names resolve. */
+export function isolatedResolver(lab: Lab): string {
+  return containerAddress(lab, lab.exchange.tailnetAddress);
+}
