@@ -46,7 +46,7 @@ test("the machine is what the environment asks for, and never made anew for anot
     activation_email: false,
     backups: "disabled",
   });
-  expect(instance.lifecycle).toEqual({ ignore_changes: ["user_data"] });
+  expect(instance.lifecycle).toEqual({ ignore_changes: ["user_data", "reserved_ip_id"] });
   expect(instance.os_id).toMatch(/^\$\{data\.vultr_os\.witness_os_\w+\.id\}$/);
   expect(one(made.data, "vultr_os", "witness_os").filter).toEqual([
     { name: "name", values: ["Debian 12 x64 (bookworm)"] },

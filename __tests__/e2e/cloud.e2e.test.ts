@@ -7,6 +7,7 @@ import { App, TerraformOutput } from "cdktf";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Instance } from "../../bindings/vultr/instance";
 import { foundationProviders } from "../../constructs/cluster/providers";
 import { WitnessMachine } from "../../constructs/cluster/witness-machine";
 import { PlatformStack } from "../../constructs/state/platform-stack";
@@ -22,7 +23,11 @@ import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraf
 
 /** Production, but for the protection that would keep a test from taking down what it made. */
 function tailnetEnvironment(): TailnetEnvironment {
-  const environment = parseEnvironment("production", { ...production, protect: false });
+  const environment = parseEnvironment("production", {
+    ...production,
+    protect: false,
+    egress: { exitNodes: ["witness"], addresses: ["192.0.2.10"], askedAt: ["https://address.example"] },
+  });
   if (!hasTailnet(environment)) throw new Error("production has no tailnet");
   return environment;
 }
@@ -32,7 +37,7 @@ if (!vultr.enabled) throw new Error("production has no witness at Vultr");
 
 /**
  * Foundation without the nodes, which no machine of a test's can stand for.
- * @param former as before machines had names of their own
+ * @param former as before machines had names of their own, and a reserved address
  */
 function synthesize(former = false): unknown {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-cloud-"));
@@ -48,6 +53,12 @@ function synthesize(former = false): unknown {
       tailnet,
       device: device ?? { value: environment.witness.name },
     });
+    if (former) {
+      const { node } = machine.node.findChild("machine");
+      (node.findChild("instance") as Instance).resetReservedIpId();
+      for (const id of ["public-address", "public-address-output"]) node.tryRemoveChild(id);
+      stack.addOverride("check", undefined);
+    }
     new TerraformOutput(stack, "address", { value: machine.address }).overrideLogicalId("address");
     new TerraformOutput(stack, "host-key", { value: machine.hostKey }).overrideLogicalId("host-key");
     app.synth();
@@ -71,6 +82,8 @@ const OPERATORS_POLICY = `{
 }`;
 const OPERATORS_DNS = { "lan.example": ["100.64.9.1"] };
 const WITNESS_ADDRESS = "100.64.0.13";
+/** The second address that the double hands out; the earlier release's machine got the first. */
+const RESERVED_ADDRESS = "192.0.2.11";
 const device = (node: (typeof environment.nodes)[number], tags?: string[]): DeviceDouble => ({
   nodeId: `n-${node.name}`,
   name: node.tailnetName,
@@ -121,7 +134,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     folder.write("cdk.tf.json", synthesize(true));
     expect((await terraform("apply", "-auto-approve", "-input=false")).status).toBe(0);
     folder.write("cdk.tf.json", synthesize());
-    expect(words((await plan()).output)).toMatch(/Plan: 0 to add, [01] to change, 0 to destroy|No changes/);
+    expect(words((await plan()).output)).toMatch(/Plan: 1 to add, [01] to change, 0 to destroy/);
     const applied = await terraform("apply", "-auto-approve", "-input=false");
     expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.consoles.join("\n")}`).toBe("");
     said = `${first.output}${applied.output}`;
@@ -222,6 +235,12 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     said += output;
   });
 
+  test("an earlier release's witness keeps its address, and plans warn until the exchange knows the reserved one", async () => {
+    expect(cloud.vultr.instances).toMatchObject([{ main_ip: "192.0.2.10" }]);
+    expect((await folder.outputs())["witness-public-address"]).toBe(RESERVED_ADDRESS);
+    expect(words((await plan()).output)).toContain(`${RESERVED_ADDRESS} is not in egress.addresses`);
+  });
+
   test("no secret was printed", async () => {
     expect(secrets.map((text) => text.slice(0, 12)).sort()).toEqual(["b3BlbnNzaC1r", "double-root-", "tskey-auth-d"]);
     said += (await terraform("show")).output;
@@ -320,6 +339,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       const applied = await terraform("apply", "-auto-approve", "-input=false");
       expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.consoles.join("\n")}`).toBe("");
       expect((await folder.outputs()).address).toBe(address);
+      expect(cloud.vultr.instances.map(({ main_ip }) => main_ip)).toEqual([RESERVED_ADDRESS]);
       const { status, output } = await plan();
       expect([status, status === 0 ? "" : output]).toEqual([0, ""]);
     }
@@ -338,7 +358,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     const { policy } = cloud.tailnet;
     const destroyed = await terraform("destroy", "-auto-approve", "-input=false");
     expect(destroyed.status === 0 ? "" : destroyed.output).toBe("");
-    expect([cloud.vultr.instances, cloud.vultr.firewalls]).toEqual([[], []]);
+    expect([cloud.vultr.instances, cloud.vultr.firewalls, cloud.vultr.reservedIps]).toEqual([[], [], []]);
     expect(cloud.tailnet.keys.size).toBe(0);
     expect(cloud.tailnet.splitDns).toEqual(OPERATORS_DNS);
     // A reset would allow everything; the platform's grants lead nowhere once no device carries its tags.

@@ -1,12 +1,13 @@
 /** The third voter: a small machine at Vultr that only the tailnet reaches. */
 import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
-import { Fn, Token, type ITerraformDependable } from "cdktf";
+import { Fn, TerraformOutput, TerraformStack, Token, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { DataVultrFirewallGroup } from "../../bindings/vultr/data-vultr-firewall-group";
 import { DataVultrOs } from "../../bindings/vultr/data-vultr-os";
 import { FirewallGroup } from "../../bindings/vultr/firewall-group";
 import { FirewallRule } from "../../bindings/vultr/firewall-rule";
 import { Instance } from "../../bindings/vultr/instance";
+import { ReservedIp } from "../../bindings/vultr/reserved-ip";
 import type { Environment } from "../../environments/schema";
 import { assertPlain } from "./bundle";
 import { witnessMachineTags } from "../tailnet/witness-name";
@@ -91,6 +92,18 @@ export class Witness extends Construct {
     });
     assertPlain("the witness's user data", userData);
 
+    // The exchange may know the API key by this address, so it outlives the machine.
+    const address = new ReservedIp(this, "public-address", {
+      region: vultr.region,
+      ipType: "v4",
+      label: description,
+      lifecycle: { preventDestroy: env.protect },
+    });
+    new TerraformOutput(this, "public-address-output", {
+      value: address.subnet,
+      description: "Reserved public address of the witness, for egress.addresses",
+    }).overrideLogicalId("witness-public-address");
+
     this.instance = new Instance(this, "instance", {
       plan: vultr.plan,
       region: vultr.region,
@@ -99,6 +112,7 @@ export class Witness extends Construct {
       label: witness.name,
       tags: [...witnessMachineTags(env.name), ...(tailnetName ? [tailnetName] : [])],
       firewallGroupId: firewall.id,
+      reservedIpId: address.id,
       userData,
       enableIpv6: true,
       activationEmail: false,
@@ -107,9 +121,21 @@ export class Witness extends Construct {
       // Not protected: the other two servers hold the same data, and a machine that never joined is replaced.
       lifecycle: {
         // For the first boot only; the bundle brings later changes. Vultr replaces the machine when user data changes, and every new version would change it.
-        ignoreChanges: ["user_data"],
+        // A machine of an earlier release keeps running on its own address; its successor gets the reserved one.
+        ignoreChanges: ["user_data", "reserved_ip_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },
+    });
+    if (env.egress?.exitNodes?.includes("witness")) this.warnUnlessKnown(address, env.egress.addresses);
+  }
+
+  /** A warning, not an error: the address is not known before the deploy that reserves it. */
+  private warnUnlessKnown({ subnet }: ReservedIp, known: readonly string[]): void {
+    TerraformStack.of(this).addOverride("check.witness-public-address.assert", {
+      condition: Fn.contains([...known], subnet),
+      error_message:
+        `The witness's reserved address ${subnet} is not in egress.addresses, so no worker could trade through a new witness. ` +
+        `Fix: add it to the API key at the exchange, then to egress.addresses.`,
     });
   }
 }

@@ -45,6 +45,7 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
     // A machine that never joined the tailnet is of no use, and its successor gets all its data.
     madeAnew: true,
   },
+  { type: "vultr_reserved_ip", loss: "the address by which the exchange knows the API key would be released" },
   { type: "consul_keys", loss: "the switches that say who trades and where users land would go with it" },
 ];
 

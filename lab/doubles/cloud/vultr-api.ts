@@ -1,6 +1,6 @@
 /**
  * A double of Vultr's API, as far as the provider uses it here: operating systems,
- * firewall groups with their rules, and instances, which boot with their user data.
+ * firewall groups with their rules, reserved IPs, and instances, which boot with their user data.
  * What it sells is a list of one each; what it is given it keeps.
  */
 import { randomUUID } from "node:crypto";
@@ -32,6 +32,7 @@ interface InstanceRequest {
   readonly tags?: readonly string[];
   readonly firewall_group_id?: string;
   readonly enable_ipv6?: boolean;
+  readonly reserved_ipv4?: string;
   readonly user_data?: string;
   readonly backups?: string;
 }
@@ -44,6 +45,7 @@ export interface InstanceDouble {
   readonly region: string;
   readonly firewall_group_id: string;
   readonly tags: readonly string[];
+  readonly main_ip: string;
   status: "pending" | "active";
   power_status: "stopped" | "running";
   /** Decoded. The API never gives it back with the instance. */
@@ -73,11 +75,13 @@ export class VultrApiDouble implements ApiDouble {
   static readonly PASSWORD = "double-root-password";
   readonly firewalls: FirewallGroupDouble[] = [];
   readonly instances: InstanceDouble[] = [];
+  readonly reservedIps: { readonly id: string; readonly subnet: string }[] = [];
   /** Requests that changed something, oldest first. */
   readonly changes: string[] = [];
   /** Called when an instance was made, to do what its first boot would. */
   onBoot: (instance: InstanceDouble) => void = () => undefined;
   private rules = 0;
+  private addresses = 10;
 
   answer({ method, url: { pathname }, body, authorization }: ApiRequest): ApiReply {
     if (credential(authorization) !== VultrApiDouble.KEY) return refused(401, "Invalid API token.");
@@ -85,6 +89,7 @@ export class VultrApiDouble implements ApiDouble {
     const [, what, id, part, item] = /^\/v2\/([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(pathname) ?? [];
     const given: unknown = body === "" ? {} : JSON.parse(body);
     if (what === "os" && method === "GET") return listed("os", OPERATING_SYSTEMS);
+    if (what === "reserved-ips") return this.reservedIp(method, id, given as object);
     if (what === "firewalls")
       return id === undefined
         ? this.firewallGroups(method, given as { description: string })
@@ -96,6 +101,22 @@ export class VultrApiDouble implements ApiDouble {
           : this.create(given as InstanceRequest)
         : this.instance(method, id, part, given as { label?: string });
     return refused(404, `${pathname} is not in this double`);
+  }
+
+  private reservedIp(method: string, id: string | undefined, given: object): ApiReply {
+    if (method === "POST") this.reservedIps.push({ ...given, id: randomUUID(), subnet: this.nextAddress() });
+    const ip = method === "POST" ? this.reservedIps.at(-1) : this.reservedIps.find((one) => one.id === id);
+    if (!ip) return refused(404, "Invalid reserved-ip ID");
+    if (method === "DELETE") {
+      this.reservedIps.splice(this.reservedIps.indexOf(ip), 1);
+      return done;
+    }
+    const instance_id = this.instances.find(({ main_ip }) => main_ip === ip.subnet)?.id ?? "";
+    return { status: 200, body: { reserved_ip: { ...ip, subnet_size: 32, instance_id } } };
+  }
+
+  private nextAddress(): string {
+    return `192.0.2.${this.addresses++}`;
   }
 
   private firewallGroups(method: string, given: { readonly description: string }): ApiReply {
@@ -191,6 +212,7 @@ export class VultrApiDouble implements ApiDouble {
       plan,
       region,
       firewall_group_id,
+      main_ip: this.reservedIps.find(({ id }) => id === given.reserved_ipv4)?.subnet ?? this.nextAddress(),
       label: given.label,
       hostname: given.hostname,
       tags: given.tags ?? [],
@@ -253,7 +275,6 @@ function shownInstance({ userData: _userData, backups: _backups, ...instance }: 
     ram: 2048,
     disk: 55,
     vcpu_count: 1,
-    main_ip: "192.0.2.10",
     allowed_bandwidth: 2048,
     netmask_v4: "255.255.255.0",
     gateway_v4: "192.0.2.1",

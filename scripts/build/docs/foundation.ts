@@ -34,6 +34,10 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     addresses: ["vultr_instance.witness_machine_instance", "data.vultr_os.witness_machine_os"],
   },
   {
+    thing: "Reserved public address, which a recreated witness keeps",
+    addresses: ["vultr_reserved_ip.witness_machine_public-address", "output.witness-public-address"],
+  },
+  {
     thing: "Firewall that admits no public TCP",
     addresses: [
       "vultr_firewall_group.witness_machine_firewall",
