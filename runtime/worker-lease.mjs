@@ -235,7 +235,7 @@ function describe(error) {
 import * as http from "node:http";
 import * as https from "node:https";
 var MAX_BODY_BYTES = 4 * 2 ** 20;
-function call(url2, { method = "GET", headers = {}, body, ca, agent = false, timeoutMs }) {
+function call(url2, { method = "GET", headers = {}, body, ca, agent = false, family, timeoutMs }) {
   const { request } = url2.startsWith("https:") ? https : http;
   let end = () => void 0;
   const answer = new Promise((resolve, reject) => {
@@ -247,7 +247,7 @@ function call(url2, { method = "GET", headers = {}, body, ca, agent = false, tim
       settle();
     };
     const sent = body === void 0 ? headers : { "content-type": "application/json", "content-length": String(Buffer.byteLength(body)), ...headers };
-    const req = request(url2, { method, headers: sent, agent, ...ca === void 0 ? {} : { ca } }, (res) => {
+    const req = request(url2, { method, headers: sent, agent, family, ...ca === void 0 ? {} : { ca } }, (res) => {
       const chunks = [];
       let size = 0;
       res.on("data", (chunk) => {
@@ -1325,7 +1325,7 @@ var Output = class {
 };
 
 // runtime/worker-lease/public-address.mjs
-import { isIP } from "node:net";
+import { isIPv4 } from "node:net";
 var ANSWER_MS = 2e3;
 var EVERY_MS = 1e4;
 var AGAIN_MS = 500;
@@ -1362,7 +1362,7 @@ var PublicAddress = class {
   async ask() {
     const before = this.expected;
     try {
-      this.address = await Promise.any(this.askedAt.map(told));
+      this.address = await electAddress(this.askedAt.map(told), this.addresses);
     } catch (error) {
       this.address = null;
       this.why = /** @type {AggregateError} */
@@ -1401,12 +1401,23 @@ var PublicAddress = class {
     this.leave(this.objection);
   }
 };
+function electAddress(answers, known) {
+  const [ours, others2] = [[], []];
+  return new Promise((resolve) => {
+    const counted = answers.map(async (answer) => {
+      const address = await answer;
+      (known.includes(address) ? ours : others2).push(address);
+      if (ours.length * 2 >= answers.length) resolve(ours[0]);
+    });
+    void Promise.allSettled(counted).then(() => resolve(others2.length > ours.length ? others2[0] : ours[0] ?? Promise.any(answers)));
+  });
+}
 async function told(url2) {
-  const { status, text: text2 } = await call(url2, { timeoutMs: ANSWER_MS }).answer.catch((error) => {
+  const { status, text: text2 } = await call(url2, { timeoutMs: ANSWER_MS, family: 4 }).answer.catch((error) => {
     throw new Error(`${url2}: ${describe(error)}`);
   });
   const address = text2.trim();
-  if (status !== 200 || isIP(address) === 0) throw new Error(`${url2} answered ${status}, and no address`);
+  if (status !== 200 || !isIPv4(address)) throw new Error(`${url2} answered ${status}, and no address`);
   return address;
 }
 function withPublicAddress(lease, owner, address) {
@@ -1428,7 +1439,7 @@ function withPublicAddress(lease, owner, address) {
 import { readFileSync as readFileSync5 } from "node:fs";
 
 // runtime/worker-lease/settings-checks.mjs
-import { isIP as isIP2 } from "node:net";
+import { isIP } from "node:net";
 var text = (value) => typeof value === "string" && value.trim().length > 0;
 var url = (value) => {
   if (!text(value) || !URL.canParse(value)) return false;
@@ -1463,7 +1474,7 @@ var CHECKS = {
     what: "an array of IP addresses",
     why: "the exchange knows the API key by them, and refuses orders from any other",
     example: ["198.51.100.7"],
-    ok: (value) => some(value) && value.every((address) => isIP2(address) > 0),
+    ok: (value) => some(value) && value.every((address) => isIP(address) > 0),
     optional: true
   },
   "egress.askedAt": {
@@ -1617,7 +1628,7 @@ async function metrics(read2, { childUrl, trouble }) {
 }
 
 // runtime/worker-lease/version.mjs
-var VERSION = false ? "source" : "33d307bf3ec7";
+var VERSION = false ? "source" : "c161593fa126";
 
 // runtime/worker-lease/status.mjs
 function stateOf({ owner, node }, { settings, state, child, publicAddress, fence, now }) {

@@ -1,8 +1,5 @@
 /** How a node routes the worker and the API through an exit node, and how it chooses one. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { bundleText, nodeBundle } from "../../constructs/cluster/bundle";
 import { EGRESS_PROGRAM, EGRESS_SERVICE } from "../../constructs/cluster/egress";
 import type { ClusterNode } from "../../constructs/cluster/node";
@@ -52,71 +49,81 @@ test("worker and API leave by it, and nothing else", () => {
   expect(networks).toEqual(["gvfx-exchange", "gvfx-exchange", undefined, undefined]);
 });
 
-describe("the way out", () => {
-  let folder: string;
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx-egress-"))));
-  afterEach(() => rmSync(folder, { recursive: true }));
+describe("exit node failover", () => {
+  const WITNESS = "100.64.0.13";
+  const KNOWN = "echo 198.51.100.7";
+  const UNKNOWN = "echo 203.0.113.9";
+  const THREE = ["a", "b", "c"].map((name) => `https://${name}.example`);
 
   /**
-   * Runs the node's program for some rounds, with doubles of what it calls.
-   * @param addresses what is answered by each exit node, round by round; "" is no answer
+   * Runs the node's program for 60 rounds (two minutes). Shell functions are the doubles of what it calls; they see the
+   * selected exit node in $selected, and $round.
+   * @returns each change of the exit node, and the log
    */
-  function run(addresses: Readonly<Record<string, readonly string[]>>, { direct = "203.0.113.1", pongs = true } = {}) {
-    const program = (name: string, body: string): void => {
-      writeFileSync(join(folder, name), `#!/bin/sh\n${body}\n`);
-      chmodSync(join(folder, name), 0o755);
+  function run({ curl = KNOWN, ping = "true", dns = "true", askedAt = egress.askedAt }) {
+    const doubles = `selected=
+      tailscale() {
+        for target; do :; done
+        [ "$1" = set ] || { ${ping}; return; }
+        [ "$selected" = "\${2#*=}" ] || echo "@\${2#*=}"
+        selected=\${2#*=}
+      }
+      curl() { [ "$1" = -4 ] || return 2; ${curl}; }
+      timeout() { ${dns}; }
+      sleep() { [ "$round" -lt 60 ] || exit 0; }
+      ip() { return 1; }
+    `;
+    const input = doubles + files(withEgress({ askedAt }), "server1")[EGRESS_PROGRAM];
+    const { stdout, stderr, status } = spawnSync("/bin/sh", { input, encoding: "utf8", timeout: 20_000 });
+    expect([status, stderr]).toEqual([0, ""]);
+    const lines = stdout.trim().split("\n");
+    return {
+      changes: lines.filter((line) => line.startsWith("@")).map((line) => line.slice(1) || "none"),
+      log: lines.filter((line) => !line.startsWith("@")),
     };
-    program("way-out", files(withEgress(), "server1")[EGRESS_PROGRAM]);
-    writeFileSync(join(folder, "round"), "0");
-    for (const [exit, rounds] of Object.entries(addresses)) writeFileSync(join(folder, exit), rounds.join("\n"));
-    program("tailscale", `case $1 in set) echo "\${2#*=}" >${folder}/exit ;; *) exit ${pongs ? 0 : 1} ;; esac`);
-    program(
-      "curl",
-      `case $* in *tailscale0*) sed -n "$(($(cat ${folder}/round) + 1))p" "${folder}/$(cat ${folder}/exit)" ;; *) echo "${direct}" ;; esac`,
-    );
-    // Two seconds are a round, one is the pause after a change.
-    program(
-      "sleep",
-      `[ "$1" = 2 ] || exit 0; round=$(($(cat ${folder}/round) + 1)); echo $round >${folder}/round; [ $round -lt 4 ] || kill $PPID`,
-    );
-    const { stdout } = spawnSync(join(folder, "way-out"), {
-      encoding: "utf8",
-      timeout: 20_000,
-      env: { PATH: `${folder}:${process.env.PATH}` },
-    });
-    return { said: stdout.trim().split("\n"), by: readFileSync(join(folder, "exit"), "utf8").trim() };
   }
-  const WITNESS = "100.64.0.13";
-  const always = (address: string): string[] => Array<string>(5).fill(address);
 
-  test("is the first exit node, while it serves", () => {
-    const { said, by } = run({ [WITNESS]: always("198.51.100.7"), [OTHER]: always("198.51.100.8") });
-    expect([said, by]).toEqual([[`leaves by ${WITNESS}`], WITNESS]);
+  test.each([
+    ["it is healthy", {}],
+    ["the address service answers 429", { curl: "return 22" }],
+    [
+      "only the exit node's address is rate-limited",
+      { curl: `case $* in *tailscale0*) return 22 ;; *) ${UNKNOWN} ;; esac` },
+    ],
+    ["the address service shows a maintenance page", { curl: "echo '<p>Back soon * 10.0.0.1</p>'" }],
+    ["the address service is down", { curl: "return 28" }],
+    [
+      "one of three services is wrong",
+      { askedAt: THREE, curl: `case $* in *//a.*) ${UNKNOWN} ;; *) ${KNOWN} ;; esac` },
+    ],
+    ["pings are lost, but requests pass", { ping: "[ $round != 3 ]" }],
+  ])("keeps the first exit node when %s", (_, world) => expect(run(world).changes).toEqual([WITNESS]));
+
+  test.each([
+    ["has an unknown address", { curl: `if [ "$selected" = ${WITNESS} ]; then ${UNKNOWN}; else ${KNOWN}; fi` }],
+    ["has no internet", { curl: `case $selected$* in ${WITNESS}*tailscale0*) return 28 ;; *) ${KNOWN} ;; esac` }],
+    ["resolves no names", { dns: `[ "$selected" != ${WITNESS} ]` }],
+    [
+      "is down for a moment",
+      { ping: `[ $round$target != 3${WITNESS} ]`, curl: `[ $round$selected != 3${WITNESS} ] && ${KNOWN}` },
+    ],
+  ])("moves to the next one, and stays, when the first %s", (_, world) => {
+    expect(run(world).changes.filter((exit) => exit !== "none")).toEqual([WITNESS, OTHER]);
   });
 
-  test("is the next one once it answers no more, and stays it", () => {
-    const { said, by } = run(
-      { [WITNESS]: ["198.51.100.7", "198.51.100.7", "", "198.51.100.7"], [OTHER]: always("198.51.100.8") },
-      { pongs: false },
-    );
-    expect(said).toEqual([`leaves by ${WITNESS}`, `${WITNESS} does not answer. leaves by ${OTHER}`]);
-    expect(by).toBe(OTHER);
+  test("selects none while all are down, which keeps DNS working, and logs that once", () => {
+    const up = "[ $((round / 20)) != 1 ]";
+    const { changes, log } = run({ ping: up, curl: `${up} && ${KNOWN}` });
+    expect(changes).toEqual([WITNESS, "none", WITNESS]);
+    expect(log).toHaveLength(3);
   });
 
-  test("is none whose address the exchange does not know, or that reaches nobody outside", () => {
-    const unknown = "leaves by 203.0.113.9, by which the exchange does not know the API key";
-    expect(run({ [WITNESS]: always("203.0.113.9"), [OTHER]: always("198.51.100.8") }).said).toEqual([
-      `${WITNESS} ${unknown}. leaves by ${OTHER}`,
-    ]);
-    expect(run({ [WITNESS]: always(""), [OTHER]: always("198.51.100.8") }).by).toBe(OTHER);
-    // Said once, however long it lasts.
-    expect(run({ [WITNESS]: always("203.0.113.9"), [OTHER]: always("") }).said).toEqual([
-      `${WITNESS} ${unknown}. ${OTHER} reaches nobody outside. No exit node serves: what leaves by one waits`,
-    ]);
+  test("backs off from exit nodes that are reachable but unusable", () => {
+    const { changes } = run({ curl: UNKNOWN });
+    expect([changes.filter((exit) => exit === WITNESS).length, changes.at(-1)]).toEqual([6, "none"]);
   });
 
-  test("stays as it is while nobody at all tells addresses", () => {
-    const { said, by } = run({ [WITNESS]: always(""), [OTHER]: always("") }, { direct: "" });
-    expect([said, by]).toEqual([[`leaves by ${WITNESS}`], WITNESS]);
+  test("keeps its exit node through a DNS outage that is not the exit node's", () => {
+    expect(run({ dns: "false", curl: "return 6" }).changes).toEqual([WITNESS, "none", WITNESS]);
   });
 });

@@ -4,6 +4,7 @@
  */
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
+import { OUTSIDE_NAME } from "../../environments/schema/lab";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -86,6 +87,46 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     );
   });
 
+  const shell = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output.trim();
+  const PUBLIC_IP = `http://${lab.exchange.publicAddress}:8080/ip`;
+  const [{ name: NODE, tailnetAddress: NODE_ADDRESS }] = environment.nodes;
+  /** A request from the API's container on that node, which is in the egress network. */
+  const fromEgressNetwork = (url: string) =>
+    shell(
+      NODE,
+      `pid=$(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=^api- | head -n 1))
+      nsenter -n -t $pid curl -sf -m 3 -o /dev/null ${url} && echo reached || echo blocked`,
+    );
+
+  test("the egress network reaches a published port of its own node under Docker 29's rules", async () => {
+    // Docker 29 translates the destination for traffic from its bridges too, and accepts it. An older engine is made to.
+    const port = environment.ports.convex;
+    const rules = (verb: string) =>
+      `target=$(iptables -t nat -S DOCKER | sed -n 's/.* tcp .*--dport ${port} .*--to-destination //p')
+      iptables -t nat ${verb} PREROUTING -i ${EGRESS_NETWORK} -d ${NODE_ADDRESS} -p tcp --dport ${port} -j DNAT --to-destination $target
+      iptables ${verb} DOCKER-USER -m conntrack --ctstate DNAT -j ACCEPT`;
+    await shell(NODE, rules("-I"));
+    try {
+      expect(await fromEgressNetwork(`http://${NODE_ADDRESS}:${port}/version`)).toBe("reached");
+    } finally {
+      await shell(NODE, rules("-D"));
+    }
+  });
+
+  test("deleted rules come back, IPv6 bypasses the exit node, and probes pass a strict reverse path filter", async () => {
+    const rules = () => shell(NODE, "ip -4 rule; ip -6 rule");
+    const before = await rules();
+    expect(before).toMatch(/5263:.*unreachable/);
+    await shell(
+      NODE,
+      "ip rule del pref 5280; ip -6 rule del pref 5263; sysctl -qw net.ipv4.conf.tailscale0.rp_filter=1",
+    );
+    await eventually(20, async () => {
+      expect(await rules()).toBe(before);
+      expect(await shell(NODE, `curl -s -m 2 --interface tailscale0 ${PUBLIC_IP}`)).toBe(WITNESS);
+    });
+  });
+
   /** Nobody trades while the data's node is lost, wherever the worker is. */
   const awayFromData = async () => {
     const [{ NodeName, NodeID, ID }] = await running(JOBS.worker);
@@ -132,6 +173,31 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     await allWereTaken();
   });
 
+  test("with every exit node lost, the exchange is blocked, while DNS and the node's own egress work", async () => {
+    const namesResolve = async () => {
+      await shell(NODE, "grep -q 100.100.100.100 /etc/resolv.conf; getent ahostsv4 gvfx-api.service.consul");
+      await shell(NODE, `getent ahostsv4 ${OUTSIDE_NAME}`);
+      // As the guardian posts an alert, and as a backup reaches S3: by name, from the engine's default network.
+      const post = `console.log((await fetch("http://${OUTSIDE_NAME}:${lab.exchange.alertsPort}/heartbeat", { signal: AbortSignal.timeout(3000) })).ok)`;
+      expect((await inTask(JOBS.guardian, "guardian", "bun", "-e", post)).output.trim()).toBe("true");
+    };
+    await namesResolve();
+    expect(await fromEgressNetwork(PUBLIC_IP)).toBe("reached");
+    await gvfxLab("break", "kill", environment.witness.name);
+    await run("docker", ["pause", "gvfx-lab-exit-tailnet"]);
+    try {
+      await eventually(30, namesResolve);
+      for (let round = 0; round < 5; round++) {
+        await namesResolve();
+        expect(await fromEgressNetwork(PUBLIC_IP)).toBe("blocked");
+      }
+    } finally {
+      await run("docker", ["unpause", "gvfx-lab-exit-tailnet"]);
+    }
+    await ordersComeFrom(EXIT);
+    expect((await orders()).refusedBySource).toEqual({});
+  });
+
   test("a node that leaves by an address of its own gives the worker to the other one", async () => {
     const [{ NodeName: node }] = await running(JOBS.worker);
     // As an operator may do by hand in search of a fault.
@@ -139,7 +205,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
       node,
       "sh",
       "-ec",
-      `systemctl stop gvfx-egress; tailscale set --exit-node=; ip rule del pref 5280; ip rule add pref 5262 iif ${EGRESS_NETWORK} lookup main`,
+      `systemctl stop gvfx-egress; tailscale set --exit-node=; ip rule del pref 5280; ip rule add pref 5265 iif ${EGRESS_NETWORK} lookup main`,
     );
     try {
       await eventually(LONGEST_GAP_S, async () => {
@@ -148,7 +214,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
       });
       await ordersComeFrom(/198\.18\.127\.1[34]/);
     } finally {
-      await inMachine(node, "sh", "-ec", "ip rule del pref 5262; systemctl start gvfx-egress");
+      await inMachine(node, "sh", "-ec", "ip rule del pref 5265; systemctl start gvfx-egress");
     }
   });
 });

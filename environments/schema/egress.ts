@@ -10,6 +10,6 @@ export const egressSchema = z.strictObject({
     .optional(),
   /** Public addresses by which the exchange knows the API key: behind any other no worker runs. */
   addresses: z.array(withExample(z.ipv4(), "198.51.100.7")).min(1),
-  /** Each answers a request with the address that it came from, and nothing else; the first answer counts. They are asked six times a minute. */
+  /** Each answers a request with the address that it came from, and nothing else; an unknown address counts only when more of them report one than report a known one. They are asked six times a minute. */
   askedAt: z.array(url("https://api.ipify.org")).min(1),
 });

@@ -3,7 +3,7 @@
  * at the next order. On a node with another public address, a worker does not take the lease, or gives it back, and ends.
  * Nomad then tries another node.
  */
-import { isIP } from "node:net";
+import { isIPv4 } from "node:net";
 import { call } from "./http.mjs";
 import { describe } from "./log.mjs";
 
@@ -56,7 +56,7 @@ export class PublicAddress {
   async ask() {
     const before = this.expected;
     try {
-      this.address = await Promise.any(this.askedAt.map(told));
+      this.address = await electAddress(this.askedAt.map(told), this.addresses);
     } catch (error) {
       this.address = null;
       this.why = /** @type {AggregateError} */ (error).errors.map(describe).join("; ");
@@ -99,13 +99,32 @@ export class PublicAddress {
   }
 }
 
+/**
+ * An unknown address wins only when more services report one than report a known one.
+ * @param {Promise<string>[]} answers @param {string[]} known
+ * @returns {Promise<string>} as soon as half of the services confirm a known address, so a slow one delays no failover
+ * @throws AggregateError when none reports an address
+ */
+function electAddress(answers, known) {
+  /** @type {string[][]} */
+  const [ours, others] = [[], []];
+  return new Promise((resolve) => {
+    const counted = answers.map(async (answer) => {
+      const address = await answer;
+      (known.includes(address) ? ours : others).push(address);
+      if (ours.length * 2 >= answers.length) resolve(ours[0]);
+    });
+    void Promise.allSettled(counted).then(() => resolve(others.length > ours.length ? others[0] : (ours[0] ?? Promise.any(answers))));
+  });
+}
+
 /** @param {string} url @returns {Promise<string>} the address that an answer consists of */
 async function told(url) {
-  const { status, text } = await call(url, { timeoutMs: ANSWER_MS }).answer.catch((error) => {
+  const { status, text } = await call(url, { timeoutMs: ANSWER_MS, family: 4 }).answer.catch((error) => {
     throw new Error(`${url}: ${describe(error)}`);
   });
   const address = text.trim();
-  if (status !== 200 || isIP(address) === 0) throw new Error(`${url} answered ${status}, and no address`);
+  if (status !== 200 || !isIPv4(address)) throw new Error(`${url} answered ${status}, and no address`);
   return address;
 }
 

@@ -113,3 +113,24 @@ test("while legacy owns the worker the address is known all the same, and nobody
   expect(address.expected).toBe(false);
   expect(left).toEqual([]);
 });
+
+test.each([
+  ["one fast wrong answer loses against two right ones", [ANOTHER, OURS, OURS], true],
+  ["a tie stops no worker", [ANOTHER, OURS], true],
+  ["one fast right answer loses against two wrong ones", [OURS, ANOTHER, ANOTHER], false],
+  ["an IPv6 answer decides nothing", ["2001:db8::1"], null],
+])("%s", async (_, answers, expected) => {
+  server.removeAllListeners("request").on("request", ({ url }, response) => {
+    const index = Number(url!.slice(1));
+    setTimeout(() => response.end(answers[index]), index * 30);
+  });
+  const askedAt = answers.map(
+    (_answer, index) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/${index}`,
+  );
+  const address = new program.PublicAddress(
+    { addresses: [OURS], askedAt },
+    { now: () => now, log: keepingLog().log, leave: () => undefined },
+  );
+  await address.look();
+  expect(address.expected).toBe(expected);
+});

@@ -163,10 +163,9 @@ network() {
 
 public_address() {
   address_urls | while read -r url; do
-    told=$(curl --silent --fail --max-time "$reach_limit" --noproxy '*' $address_by "$url" 2>/dev/null | flat)
+    told=$(curl -4 --silent --fail --max-time "$reach_limit" --noproxy '*' $address_by "$url" 2>/dev/null | flat)
     [ -n "$told" ] || continue
     say public_address "$told"
-    break
   done
 }
 

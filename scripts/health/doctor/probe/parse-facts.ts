@@ -1,6 +1,7 @@
 /** From what the probe script printed to typed facts. */
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
+import { mostReportedAddress } from "../../../systems/address-services";
 import type { ClockOffset } from "../../../systems/http";
 import type { DiskFacts, DockerFacts, FileFacts, Listener, NodeFacts, ReachState, TailscaleFacts } from "./facts";
 import { BEGIN, END } from "./script";
@@ -62,7 +63,7 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
           parts("recursor").map(([address, bytes]) => [address, (bytes ?? "").split(" ").filter(Boolean).map(Number)]),
         )
       : undefined,
-    publicAddress: one("public_address")?.trim(),
+    publicAddress: mostReportedAddress(all("public_address")),
     disks: parts("disk").flatMap(([path, existing, blocks, inodes]) => diskFacts(path, existing, blocks, inodes)),
     syncs: new Map(
       parts("sync").map(([path, folder, times]) => [

@@ -1,5 +1,6 @@
 /** Where a worker connects to, and from which address. */
 import { quoted } from "../../../../contracts/shell";
+import { mostReportedAddress } from "../../../systems/address-services";
 import type { WorkerMachine } from "./machines";
 
 /** The app's own, where nothing else is set (backend/src/integrations/bingx: client.ts and ws.ts). */
@@ -13,11 +14,11 @@ export function exchangeHosts(tuning: Readonly<Record<string, string | undefined
   return [...new Set(Object.entries(BINGX).map(([key, own]) => new URL(tuning[key] ?? own).hostname))];
 }
 
-/** @param askedAt who tells it, the first that answers. @returns undefined when nobody does */
+/** @param askedAt services that report it. @returns undefined when nobody does */
 export async function publicAddress(
   askedAt: readonly string[],
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
-  const ask = `for url in ${askedAt.map(quoted).join(" ")}; do curl --silent --fail --max-time 5 "$url" && break; done; echo`;
-  return (await run(ask)).map((line) => line.trim()).find((line) => line !== "");
+  const ask = `for url in ${askedAt.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
+  return mostReportedAddress(await run(ask));
 }
