@@ -2,6 +2,7 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Feed } from "../../../contracts/markets";
+import * as frontend from "../../../lab/doubles/frontend/pages";
 import type { MarketData } from "../../../scripts/data/backfill/market-data";
 
 export const TOKEN = "token-of-the-app";
@@ -50,6 +51,9 @@ export class AppDouble {
   health: { status: number; body: unknown } = { status: 200, body: { status: "ok" } };
   pairs: Record<string, readonly string[]> = { gold: ["XAUTUSDT", "PAXGUSDT"], crypto: ["BTC-USDT", "ETH-USDT"] };
   pagePairs: Record<string, readonly string[]> = this.pairs;
+  /** What the pages' script, and the candles of a pair, answer instead. */
+  script: { status?: number; body?: string } = {};
+  candles: Record<string, { status?: number; body?: unknown }> = {};
   url = "";
   private server: Server | undefined;
 
@@ -84,8 +88,15 @@ export class AppDouble {
       return { status: 404, type: "text/plain", body: "This section is not open yet.", side: undefined };
     if (page !== undefined && this.sections === "absent")
       return { status: 404, type: "text/html", body: "<html>404</html>", side };
-    if (page !== undefined)
-      return { status: 200, type: "text/html", body: `<html>${this.pagePairs[page].join(" ")}</html>`, side };
+    if (page !== undefined) return { status: 200, type: "text/html", body: frontend.page(pathname), side };
+    if (pathname === frontend.SCRIPT_PATH) {
+      const body = frontend.script({ goldPairs: this.pagePairs.gold, cryptoPairs: this.pagePairs.crypto });
+      return { status: 200, body, side, ...this.script };
+    }
+    if (pathname === "/api/backend/bingx/market-data/candles") {
+      const data = [{ open_time: "2026-01-01T12:00:00.000Z", close: 1 }];
+      return { status: 200, body: { data }, side, ...this.candles[searchParams.get("pair")!] };
+    }
     if (pathname === "/") return { status: this.page.status, type: this.page.type, body: this.page.text, side };
     if (pathname === "/health") return { ...this.health, side };
     if (pathname === "/api/backend/ops/alerts") return { status: 200, body: this.alerts, side };

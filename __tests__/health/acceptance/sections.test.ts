@@ -62,7 +62,33 @@ test("planted: a page of an image that was built with other pairs", async () => 
   expect(failed(checks)).toEqual(["gold-route"]);
   expect(foldChecks(checks, "gvfx sections")).toMatchObject({
     verdict: "fail",
-    detail: expect.stringMatching(/^1 of 4 .*XAUTUSDT/),
+    detail: expect.stringMatching(/^1 of 6 .*XAUTUSDT/),
     mend: expect.stringMatching(/gvfx sections$/),
   });
 });
+
+test.each([
+  ["lacks a pair that the app's defaults have", { ...CATALOG, crypto: ["BTC-USDT"] }, ["crypto-route"]],
+  ["has a crypto pair under gold", { ...CATALOG, gold: [...CATALOG.gold, "BTC-USDT"] }, ["gold-route"]],
+  ["has the sections swapped", { gold: CATALOG.crypto, crypto: CATALOG.gold }, ["gold-route", "crypto-route"]],
+])("planted: the frontend's catalog %s", async (_, pagePairs, ids) => {
+  app.pagePairs = pagePairs;
+  expect(failed(await sections())).toEqual(ids);
+});
+
+test.each([
+  ["is missing", { status: 404 }, "fail"],
+  ["was built without a catalog", { body: 'f(p.env.NEXT_PUBLIC_MARKET_GOLD_PAIRS,["XAUTUSDT","PAXGUSDT"])' }, "fail"],
+  ["only mentions the pairs", { body: 'let a=["XAUTUSDT","PAXGUSDT"]' }, "inconclusive"],
+])("planted: the page's script %s", async (_, script, verdict) => {
+  app.script = script;
+  expect((await sections())[0]).toMatchObject({ id: "gold-route", outcome: { verdict } });
+});
+
+test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
+  "planted: the candles of the last pair answer %j",
+  async (answer) => {
+    app.candles = { "ETH-USDT": answer };
+    expect(failed(await sections())).toEqual(["crypto-candles"]);
+  },
+);

@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { runInNewContext } from "node:vm";
 import { answer } from "../../../lab/doubles/frontend/app";
 import { frontendSettings, type FrontendSettings } from "../../../lab/doubles/frontend/environment";
 import { upstreamUrls } from "../../../lab/doubles/frontend/proxy";
@@ -48,8 +49,23 @@ const ask = (path: string, init?: RequestInit): Promise<Response> =>
   answer(new Request(`http://double:3000${path}`, init), settings);
 
 describe("pages of the frontend's double", () => {
-  const pairsOf = async (path: string): Promise<string[]> =>
-    [...(await (await ask(path)).text()).matchAll(/data-pair="([^"]+)"/g)].map((m) => m[1]);
+  /** Runs the page's script on a double of the DOM. */
+  async function pairsOf(path: string): Promise<string[]> {
+    const html = await (await ask(path)).text();
+    expect(html).not.toContain("USDT");
+    const rows: { textContent: string }[] = [];
+    const appendChild = (row: (typeof rows)[number]) => rows[rows.push(row) - 1];
+    const sections = [...html.matchAll(/data-section="(\w+)"/g)].map(([, section]) => ({
+      dataset: { section },
+      appendChild,
+    }));
+    runInNewContext(await (await ask(/src="([^"]+)"/.exec(html)![1])).text(), {
+      document: { querySelectorAll: () => sections, createElement: () => ({ dataset: {} }) },
+      fetch: () => new Promise(() => undefined),
+      URLSearchParams,
+    });
+    return rows.map(({ textContent }) => textContent);
+  }
 
   it("list the section's pairs, and say that they are a double's", async () => {
     expect(await pairsOf("/")).toEqual(["Gold-USDT", "XAUTUSDT", "BTC-USDT"]);

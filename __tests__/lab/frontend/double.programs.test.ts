@@ -55,7 +55,7 @@ describeWithEngine(
     test("pages show what the environment says, and the proxy goes where it says", async () => {
       await until(async () => (await fetch(pages)).ok, "it listens");
       const page = await (await fetch(`${pages}/gold`)).text();
-      expect(page).toContain('data-pair="Gold-USDT"');
+      expect(await (await fetch(pages + /src="([^"]+)"/.exec(page)![1])).text()).toContain("Gold-USDT");
       expect(page).not.toContain("XAUTUSDT");
       expect(await (await fetch(`${pages}/api/backend/health`)).json()).toMatchObject({
         status: "ok",

@@ -25,7 +25,7 @@ export interface FrontendSettings {
 }
 
 /** What the app shows when it was built without a catalog (frontend/src/config/marketCatalog.ts of the app). */
-const BUILT_IN = { gold: "XAUTUSDT,PAXGUSDT", crypto: "ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT" };
+export const BUILT_IN = { gold: "XAUTUSDT,PAXGUSDT", crypto: "ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT" };
 
 /**
  * Reads the settings.

@@ -89,6 +89,8 @@ export async function sectionsOptions(door: Door, expected: SectionsExpected): P
     apis: apiAddresses(door, "nomad"),
     token: await apiToken(door, "nomad"),
     catalog: door.env.markets,
+    ingested: door.env.markets.bingxOverride,
+    interval: door.env.coverage.intervals[0],
   };
 }
 

@@ -1,10 +1,11 @@
-/** Checks that the Gold and Crypto sections match the switch, and list the pairs of the market catalog. */
+/** Checks that the Gold and Crypto sections match the switch, offer the pairs of the market catalog, and load their candles. */
 import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
-import { SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
+import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { json, request, type Answer } from "../../systems/http";
 import { fail, inconclusive, pass, type Outcome } from "../doctor/check";
+import { checkPageCatalog, findScripts } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 
 export type SectionsExpected = "open" | "closed";
@@ -19,6 +20,10 @@ export interface SectionsOptions {
   readonly apis: readonly string[];
   readonly token: string | undefined;
   readonly catalog: MarketCatalog;
+  /** Pairs that the worker ingests. @default all of the catalog */
+  readonly ingested?: readonly string[];
+  /** Candle interval to load. @default "1m", with which charts open */
+  readonly interval?: string;
 }
 
 /** The gateway's own words (constructs/gateway/haproxy.ts). */
@@ -26,15 +31,15 @@ const CLOSED = /not open yet/;
 
 const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), section: z.enum(SECTIONS) })) });
 
-export function sectionChecks({ expected, frontends, apis, token, catalog }: SectionsOptions): AcceptanceCheck[] {
-  return SECTIONS.flatMap((section) => [
+const candlesSchema = z.object({ data: z.array(z.object({ open_time: z.string(), close: z.coerce.number() })) });
+
+export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
+  const { expected, frontends, apis, token, catalog } = options;
+  return SECTIONS.flatMap((section): AcceptanceCheck[] => [
     {
       id: `${section}-route`,
       title: `/${section} is ${expected}`,
-      run: (signal) =>
-        every(frontends, signal, async (url) =>
-          route(await ask(`${url}/${section}`, undefined, signal), section, expected, catalog[section]),
-        ),
+      run: (signal) => every(frontends, signal, async (url) => route(`${url}/${section}`, section, options, signal)),
     },
     {
       id: `${section}-pairs`,
@@ -48,7 +53,49 @@ export function sectionChecks({ expected, frontends, apis, token, catalog }: Sec
           ),
         ),
     },
+    // Sections are closed until the data has moved.
+    ...(expected === "open" ? [candlesCheck(section, options)] : []),
   ]);
+}
+
+/** Takes the charts' own way to the platform's data: through the frontend's proxy, without a token. */
+function candlesCheck(
+  section: Section,
+  { frontends, catalog, ingested, interval = "1m" }: SectionsOptions,
+): AcceptanceCheck {
+  const load = async (
+    url: string,
+    pair: string,
+    signal: AbortSignal,
+  ): Promise<{ pair: string; fault?: string; empty?: boolean }> => {
+    const query = new URLSearchParams({ pair, interval, limit: "1" });
+    const answer = await ask(`${url}/api/backend/bingx/market-data/candles?${query}`, undefined, signal);
+    if (answer.status !== 200) return { pair, fault: `answered ${answer.status}` };
+    const candles = candlesSchema.safeParse(json(answer, `the candles of ${pair}`));
+    if (!candles.success) return { pair, fault: "answered in an unknown format" };
+    if (candles.data.data.length > 0) return { pair };
+    return mayBeEmpty(pair) || (ingested && !hasPair(ingested, pair))
+      ? { pair, empty: true }
+      : { pair, fault: `has no ${interval} candle` };
+  };
+  return {
+    id: `${section}-candles`,
+    title: `candles load for every pair of ${section}`,
+    run: (signal) =>
+      every(frontends, signal, async (url) => {
+        const loaded = await Promise.all(catalog[section].map((pair) => load(url, pair, signal)));
+        const faults = loaded.flatMap(({ pair, fault }) => (fault ? [`${pair} ${fault}`] : []));
+        if (faults.length > 0)
+          return fail(
+            faults.join(", "),
+            "for missing candles: gvfx data backfill --gold; otherwise see the log of the API",
+          );
+        const empty = loaded.filter((it) => it.empty).map(({ pair }) => pair);
+        return pass(
+          `${loaded.length - empty.length} pairs${empty.length > 0 ? `; not ingested: ${empty.join(", ")}` : ""}`,
+        );
+      }),
+  };
 }
 
 /** Always asks Nomad's side, also while traffic goes to legacy: legacy has its own pages. */
@@ -77,16 +124,21 @@ async function every(
     }),
   );
   const bad = outcomes.filter(({ verdict }) => verdict !== "pass");
-  return bad.length === 0 ? outcomes[0] : { ...bad[0], detail: bad.map(({ detail }) => detail).join("; ") };
+  return bad.length === 0
+    ? outcomes[0]
+    : {
+        ...(bad.find(({ verdict }) => verdict === "fail") ?? bad[0]),
+        detail: bad.map(({ detail }) => detail).join("; "),
+      };
 }
 
-/** A page of the app names its pairs, in its markup or in the data that it is made from. */
-function route(
-  { status, headers, text }: Answer,
+async function route(
+  url: string,
   section: Section,
-  expected: SectionsExpected,
-  wanted: readonly string[],
-): Outcome {
+  { expected, catalog }: SectionsOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { status, headers, text } = await ask(url, undefined, signal);
   if (expected === "closed") {
     // An app that has no such page answers 404 as well.
     if (status === 404 && !CLOSED.test(text))
@@ -108,13 +160,20 @@ function route(
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
     return fail(`/${section} answered ${status}, and no page`, "see the log of the frontend");
-  // The server renders the first pair into the page; the others may be in a script that the page loads.
-  return text.includes(wanted[0])
-    ? pass(`a page with ${wanted[0]}`)
-    : fail(
-        `/${section} is a page that does not name ${wanted[0]}, the first pair of the catalog`,
-        "the frontend's image has another catalog: build it with this environment's pairs",
-      );
+  const sources = findScripts(text, url);
+  const scripts = await Promise.all(sources.map((source) => ask(source, undefined, signal)));
+  const broken = scripts.findIndex((script) => script.status !== 200);
+  if (broken >= 0)
+    return fail(
+      `/${section} cannot render: its script ${new URL(sources[broken]).pathname} answered ${scripts[broken].status}`,
+      "check that all replicas of the frontend run the same image: gvfx why gvfx-frontend",
+    );
+  return checkPageCatalog(
+    text,
+    scripts.map((script) => script.text),
+    section,
+    catalog[section],
+  );
 }
 
 function pairs(answer: Answer, section: Section, wanted: readonly string[]): Outcome {

@@ -1,0 +1,108 @@
+/** The app's own frontend and RL service in the lab. Runs when GVFX_APP_SOURCE names a checkout. */
+import type { Browser } from "playwright-core";
+import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { kvPaths } from "../../contracts/kv";
+import { SECTIONS } from "../../contracts/markets";
+import { sectionsOptions } from "../../scripts/health/acceptance/options";
+import { runAcceptance } from "../../scripts/health/acceptance/result";
+import { sectionChecks } from "../../scripts/health/acceptance/sections";
+import { appSourceOf, builtImages } from "../../scripts/lab/app-source";
+import { doorTo } from "../../scripts/systems/doors";
+import { request } from "../../scripts/systems/http";
+import { run } from "../../scripts/systems/run";
+import { CHROMIUM, launchChromium } from "../deploy/preview/chromium";
+import { describeUnless } from "../systems/terraform/terraform";
+import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace } from "./lab-fixture";
+
+const FRONTEND = "http://127.0.0.1:13000";
+const RL_SERVICE = "http://127.0.0.1:19101";
+const SWITCH = `/v1/kv/${kvPaths(namespace).sections}`;
+const headers = { [SIDE_HEADER]: "nomad" };
+const { markets } = environment;
+
+const source = appSourceOf(process.env);
+const missing = (image: string) =>
+  labMissing() ?? (source && builtImages(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
+
+describeUnless(missing("frontend"), "the real frontend", () => {
+  let browser: Browser;
+  let before: string;
+  beforeAll(async () => {
+    before = (await askConsul(`${SWITCH}?raw`)).text;
+    if (!CHROMIUM) throw new Error("Chromium was not found. Fix: install it, or set CHROMIUM_PATH");
+    browser = await launchChromium();
+    await askConsul(SWITCH, { method: "PUT", body: "open" });
+    // A new lab's worker is still ingesting its first candles.
+    await eventually(
+      240,
+      async () => void (await run(process.execPath, ["scripts/gvfx.mjs", "sections"], { env: GVFX_LAB })),
+    );
+  });
+  afterAll(async () => {
+    await askConsul(SWITCH, { method: "PUT", body: before });
+    await browser?.close();
+  });
+
+  async function open(section: string) {
+    const page = await browser.newPage({ extraHTTPHeaders: headers });
+    page.setDefaultTimeout(90_000);
+    // The browser runs on the host, outside the lab's network.
+    await page.route(
+      ({ origin }) => origin !== FRONTEND,
+      (route) => route.abort(),
+    );
+    await page.goto(`${FRONTEND}/${section}`);
+    await page.locator(".chart-panel").first().waitFor();
+    return page;
+  }
+
+  test.each(SECTIONS)("/%s offers its own pairs and no others", async (section) => {
+    const page = await open(section);
+    for (const panel of await page.locator(".chart-panel").all())
+      expect(await panel.locator("select").first().locator("option").allTextContents()).toEqual(markets[section]);
+    await page.close();
+  });
+
+  test("each crypto pair draws a chart from the platform's candles", async () => {
+    const page = await open("crypto");
+    const panel = page.locator(".chart-panel").first();
+    const drawings = new Set<string>();
+    // The page opens with the first pair, so that one is selected last.
+    for (const pair of markets.crypto.toReversed()) {
+      const loaded = page.waitForResponse((response) => response.url().includes(`/market-data/candles?pair=${pair}&`));
+      await panel.locator("select").first().selectOption(pair);
+      expect((await loaded).status()).toBe(200);
+      await eventually(60, async () => {
+        expect(await panel.locator(".chart-overlay").allTextContents()).toEqual([]);
+        expect(await panel.locator(".inline-muted").textContent()).toMatch(/^[1-9]\d* candles/);
+        // Grid and axes are grey; candles are red or green.
+        const colored = await page.evaluate<number[]>(`(() => {
+          const canvas = document.querySelector(".chart-panel canvas");
+          const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+          return [...Array(data.length / 4).keys()].filter((i) => Math.abs(data[4 * i] - data[4 * i + 1]) > 80);
+        })()`);
+        expect(colored.length).toBeGreaterThan(500);
+        expect(drawings.has(colored.join())).toBe(false);
+        drawings.add(colored.join());
+      });
+    }
+    expect(drawings.size).toBe(6);
+    await page.close();
+  });
+
+  test("sections fails for a catalog that the image was not built with", async () => {
+    const options = await sectionsOptions(doorTo(environment, {}), "open");
+    const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
+    const routes = sectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
+    const checked = await runAcceptance(routes, new AbortController().signal);
+    expect(checked.map(({ outcome }) => outcome.verdict)).toEqual(["pass", "fail"]);
+  });
+});
+
+describeUnless(missing("rl-service"), "the real RL service", () => {
+  test("loads its ML libraries", async () => {
+    const answer = await request(`${RL_SERVICE}/health`, { headers });
+    expect(answer.headers.server).toBe("uvicorn");
+    expect(JSON.parse(answer.text).ml_dependencies).toEqual({ stable_baselines3: true, nautilus_trader: true });
+  });
+});

@@ -1,0 +1,54 @@
+/** Reads the market catalog that was built into the frontend. Its pages render in the browser, so their HTML names no pair. */
+import type { MarketCatalog, Section } from "../../../contracts/markets";
+import { fail, inconclusive, pass, type Outcome } from "../doctor/check";
+
+const REBUILD = "the frontend's image has another catalog: build it with this environment's pairs";
+
+/** A call whose first argument is a comma-separated list of pairs. */
+const PAIR_LIST_CALL = /([\w$]+)\(\s*["'`]([A-Za-z0-9,-]*USD[A-Za-z0-9,-]*)["'`]\s*,/g;
+
+/** URLs of the page's own scripts. Those for browsers without modules are left out. */
+export function findScripts(html: string, pageUrl: string): string[] {
+  const urls = [...html.matchAll(/<script\b[^>]*\ssrc="([^"]+)"[^>]*>/gi)]
+    .filter(([tag]) => !/\snomodule/i.test(tag))
+    .map(([, source]) => new URL(source.replaceAll("&amp;", "&"), pageUrl))
+    .filter(({ origin }) => origin === new URL(pageUrl).origin);
+  return [...new Set(urls.map(({ href }) => href))];
+}
+
+/**
+ * Next.js inlines the two NEXT_PUBLIC_MARKET_* lists, which the app passes to one function: gold first, then crypto.
+ * Single pair names prove nothing, since every build also contains the app's default pairs.
+ */
+function findCatalogs(script: string): MarketCatalog[] {
+  const calls = [...script.matchAll(PAIR_LIST_CALL)].map(([, callee, list]) => ({ callee, pairs: list.split(",") }));
+  return calls
+    .slice(1)
+    .flatMap(({ callee, pairs }, index) =>
+      callee === calls[index].callee ? [{ gold: calls[index].pairs, crypto: pairs }] : [],
+    );
+}
+
+/** Whether a page offers exactly the section's pairs, in order. */
+export function checkPageCatalog(
+  html: string,
+  scripts: readonly string[],
+  section: Section,
+  wanted: readonly string[],
+): Outcome {
+  const offered = scripts.flatMap(findCatalogs).map((catalog) => catalog[section].join(", "));
+  const expected = wanted.join(", ");
+  if (offered.includes(expected)) return pass(`a page with ${expected}`);
+  if (offered.length > 0) return fail(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD);
+  if (scripts.some((script) => script.includes(`NEXT_PUBLIC_MARKET_${section.toUpperCase()}_PAIRS`)))
+    return fail(`/${section} was built without a catalog, and offers the app's default pairs`, REBUILD);
+
+  // A page that the server renders names its pairs itself.
+  const missing = wanted.filter((pair) => !html.includes(pair));
+  if (missing.length === 0) return pass(`a page with ${expected}`);
+  if (scripts.length === 0) return fail(`/${section} does not name ${missing.join(", ")}`, REBUILD);
+  return inconclusive(
+    `no catalog was found in /${section} or its ${scripts.length} scripts`,
+    "open the page; if it works, the app reads its pairs in a new way: adapt scripts/health/acceptance/page-catalog.ts",
+  );
+}
