@@ -105,7 +105,11 @@ export const labWithoutTailnet: EnvironmentInput = {
     convex: { cpuMhz: 200, memory: "384MiB" },
   },
   tuning: {
-    api: { ...production.tuning.api, BINGX_BASE_URL: `http://${EXCHANGE}:8080` },
+    api: {
+      ...production.tuning.api,
+      BINGX_BASE_URL: `http://${EXCHANGE}:8080`,
+      TRADINGVIEW_PROFILE_URL: `http://${EXCHANGE}:8080/tradingview/profile`,
+    },
     worker: {
       ...production.tuning.worker,
       BINGX_BASE_URL: `http://${EXCHANGE}:8080`,

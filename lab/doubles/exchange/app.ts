@@ -2,6 +2,7 @@
 import { ConnectionRecord } from "./connections";
 import { IdCounts, RequestCounts } from "./counting";
 import { Orders } from "./orders";
+import { PROFILE_PATH, profilePage } from "./profile";
 import { quote } from "./rest";
 
 const DOUBLE = { "x-gvfx-double": "exchange" };
@@ -52,6 +53,8 @@ export class Exchange {
     }
     // Answers as the sites do that tell a client its public address.
     if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE });
+    if (url.pathname === PROFILE_PATH)
+      return new Response(profilePage(url, nowMs), { headers: { ...DOUBLE, "content-type": "text/html" } });
     return this.lab(request, url, source, nowMs);
   }
 
