@@ -107,6 +107,10 @@ export function imageReference(repository: string, image: LockedImage): string {
 }
 
 /** The platform that images must have: that of the nodes' Nomad archive, which doctor compares with each node. */
-export function nodePlatform({ versions }: { readonly versions: { readonly nomad: { readonly url: string } } }): string {
+export function nodePlatform({
+  versions,
+}: {
+  readonly versions: { readonly nomad: { readonly url: string } };
+}): string {
   return /arm64|aarch64/.test(versions.nomad.url) ? "linux/arm64" : "linux/amd64";
 }

@@ -19,7 +19,9 @@ test.each(["silo", "minio"])("the object store starts in an image whose server i
   const PATH = mkdtempSync(join(tmpdir(), "gvfx-image-"));
   try {
     writeFileSync(join(PATH, name), `#!/bin/sh\necho ${name} "$1"`, { mode: 0o755 });
-    expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(`${name} server\n`);
+    expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(
+      `${name} server\n`,
+    );
   } finally {
     rmSync(PATH, { recursive: true });
   }

@@ -52,14 +52,20 @@ describeUnless(missing, "access on the tailnet", () => {
 
   test("no member has a route to the host, for a denied tailnet address or for the internet", async () => {
     const { output } = await run("docker", ["ps", "--filter", `network=${lab.network.name}`, "--format", "{{.Names}}"]);
-    const members = output.trim().split("\n").filter((name) => !name.endsWith("-control"));
+    const members = output
+      .trim()
+      .split("\n")
+      .filter((name) => !name.endsWith("-control"));
     expect(members.length).toBeGreaterThan(10);
     const exchange = containerAddress(lab, lab.exchange.tailnetAddress);
     for (const member of members) {
       // Route lookups only: nothing is sent.
-      const route = async (to: string) => (await run("docker", ["exec", member, "sh", "-c", `ip route get ${to} 2>&1; true`])).output;
+      const route = async (to: string) =>
+        (await run("docker", ["exec", member, "sh", "-c", `ip route get ${to} 2>&1; true`])).output;
       expect(await route("100.127.0.250")).toMatch(/No route|unreachable/);
-      expect(await route("192.0.2.1")).toMatch(member.includes("exchange") ? /No route|unreachable/ : `via ${exchange} `);
+      expect(await route("192.0.2.1")).toMatch(
+        member.includes("exchange") ? /No route|unreachable/ : `via ${exchange} `,
+      );
     }
   });
 

@@ -156,7 +156,8 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
   test("doctor and deploy refuse a node with a hand-started Nomad and a job, and no file changes on any node", async () => {
     writeEnvironment(operatorsEnvironment(true));
     const shell = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output;
-    const job = 'job "theirs" {\ntask "sleep" {\ndriver = "raw_exec"\nconfig {\ncommand = "/bin/sleep"\nargs = ["4242"]\n}\n}\n}';
+    const job =
+      'job "theirs" {\ntask "sleep" {\ndriver = "raw_exec"\nconfig {\ncommand = "/bin/sleep"\nargs = ["4242"]\n}\n}\n}';
     const agentPid = await shell("server-2", "setsid nomad agent -dev >/tmp/theirs.log 2>&1 & echo $!");
     const taskPid = () => shell("server-2", "pgrep -fx '/bin/sleep 4242'");
     const checksums = () =>
@@ -190,7 +191,10 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
       expect(await refused("deploy", "foundation", "--yes")).toContain(finding);
       expect([await checksums(), await taskPid()]).toEqual(before);
     } finally {
-      await shell("server-2", `pid=${agentPid.trim()}; kill -INT $pid; while kill -0 $pid 2>/dev/null; do sleep 0.2; done`);
+      await shell(
+        "server-2",
+        `pid=${agentPid.trim()}; kill -INT $pid; while kill -0 $pid 2>/dev/null; do sleep 0.2; done`,
+      );
     }
   });
 

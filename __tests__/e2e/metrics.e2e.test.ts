@@ -6,7 +6,7 @@ import { nodeWithoutData } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
 import { publishedAddress, labMachines } from "../../scripts/systems/lab/machines";
 import { describeUnless } from "../systems/terraform/terraform";
-import { environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
+import { askApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
 
 const at = (machine: string, port: number): string =>
   `http://${publishedAddress(
@@ -56,6 +56,16 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
         drawn.map(async ({ expr, title }) => [title, (await found(expr)).length] as const),
       );
       expect(lines.filter(([, count]) => count === 0)).toEqual([]);
+    });
+  });
+
+  test("the exporter counts other roles' connections too, and none of its collectors fails", async () => {
+    await eventually(60, async () => {
+      const [connections] = await askApp("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'");
+      // This query's own connection, and the exporter's, come and go.
+      expect(await found(`abs(gvfx_postgres_connections - ${connections}) <= 1`)).toHaveLength(1);
+      expect(await found("pg_scrape_collector_success == 1")).not.toEqual([]);
+      expect(await found("pg_scrape_collector_success == 0")).toEqual([]);
     });
   });
 

@@ -148,5 +148,6 @@ test("two roles with one image pull it once", () => {
 
 test("an apply registers it and waits for no pull", () => {
   expect(deployTimeout(imagesJob(environment, pinned)).toString()).toBe("5m");
-  expect(imagesOf(renderJob(imagesJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length);
+  // The object store's server and client share one image.
+  expect(imagesOf(renderJob(imagesJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length - 1);
 });

@@ -84,7 +84,9 @@ test("without a tailnet every machine is in a network that stands for one", () =
 
 test("no machine resolves names through the host", () => {
   for (const container of containers.filter((c) => c.networks_advanced))
-    expect(container).toMatchObject({ dns: expect.arrayContaining([expect.stringMatching(/^(100\.127\.0|198\.18\.127)\./)]) });
+    expect(container).toMatchObject({
+      dns: expect.arrayContaining([expect.stringMatching(/^(100\.127\.0|198\.18\.127)\./)]),
+    });
 });
 
 test("ports are published on loopback only, each once", () => {

@@ -153,3 +153,15 @@ test("the HCP backend: one workspace a stack, by name", () => {
     });
   }
 });
+
+test("no node is tagged or changed before every existing node has passed the ownership check", () => {
+  const resources = Object.entries(stacks.foundation.resource ?? {}).flatMap(([type, ofType]) =>
+    Object.entries(ofType).map(([name, { depends_on }]) => ({ address: `${type}.${name}`, depends_on })),
+  );
+  const checks = resources.map(({ address }) => address).filter((address) => address.includes(".ownership_"));
+  const changes = resources.filter(({ address }) =>
+    /^tailscale_(device_tags|dns|tailnet_key)|\.nodes_start-/.test(address),
+  );
+  expect([checks.length, changes.length]).toEqual([2, 7]);
+  for (const change of changes) expect(change).toMatchObject({ depends_on: expect.arrayContaining(checks) });
+});

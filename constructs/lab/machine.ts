@@ -163,7 +163,12 @@ export class LabMachine extends Construct {
 }
 
 /** A machine's ports on the host's loopback. */
-export function publishedPorts({ lab, name, tailnet, published }: Pick<LabMachineProps, "lab" | "name" | "tailnet" | "published">): NonNullable<LabMachineProps["published"]> {
+export function publishedPorts({
+  lab,
+  name,
+  tailnet,
+  published,
+}: Pick<LabMachineProps, "lab" | "name" | "tailnet" | "published">): NonNullable<LabMachineProps["published"]> {
   return published ?? (tailnet ? [] : lab.published.filter((port) => port.machine === name));
 }
 

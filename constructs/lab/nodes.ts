@@ -58,7 +58,10 @@ export class LabNodes extends Construct {
     const { consul, vault, nomad, nodes, witness } = environment;
     const membership = network.tailnet?.membership;
     const files = (name: string, address: string): MachineFile[] => [
-      { path: "/etc/lab-routes.sh", content: isolationScript(network.lab, address, publishedPorts({ ...network, name })) },
+      {
+        path: "/etc/lab-routes.sh",
+        content: isolationScript(network.lab, address, publishedPorts({ ...network, name })),
+      },
       ...login.filesOf(name, "/root"),
       { path: consul.gossipKeyFile, content: existing.consulGossipKey, mode: "0600" },
       { path: consul.caFile, content: existing.caPem },

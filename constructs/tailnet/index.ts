@@ -66,11 +66,13 @@ export class Tailnet extends Construct {
     // headscale has split DNS in its own configuration (dns.nameservers.split), and no API for it.
     if (!environment.tailnet.controlServer)
       // Tailscale asks these addresses on port 53 only. Each node redirects that port to its Consul agent.
-      this.deviceChanges.push(new DnsSplitNameservers(this, "consul-dns", {
-        domain: environment.consul.domain,
-        nameservers: environment.nodes.map((node) => node.tailnetAddress),
-        dependsOn: [policy],
-      }));
+      this.deviceChanges.push(
+        new DnsSplitNameservers(this, "consul-dns", {
+          domain: environment.consul.domain,
+          nameservers: environment.nodes.map((node) => node.tailnetAddress),
+          dependsOn: [policy],
+        }),
+      );
 
     const key = new TailnetKey(this, "witness-key", {
       description: witnessKeyDescription ?? lastingKeyDescription(environment),
@@ -93,7 +95,8 @@ export class Tailnet extends Construct {
 
   /** Holds back tags, split DNS and the witness's key: a tag or a nameserver can cut off what runs on a node today. */
   changeDevicesAfter(checks: readonly ITerraformDependable[]): void {
-    for (const resource of this.deviceChanges) resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
+    for (const resource of this.deviceChanges)
+      resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
   }
 
   private mergedPolicy(environment: TailnetEnvironment, rules: TailnetPolicy): Acl {

@@ -99,8 +99,11 @@ export async function buildAppImages(
 /** Replaces the legacy host's double of the start script with the app's own. Once: the operator may edit it afterwards. */
 export async function installStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
-  const replace = 'text=$(cat); if grep -q "^# gvfx double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
-  await new Engine().text(["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`], {
-    input: readText(join(checkout, script)).replaceAll("\r\n", "\n"),
-  });
+  const replace = 'text=$(cat); if grep -q "^# A double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
+  await new Engine().text(
+    ["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`],
+    {
+      input: readText(join(checkout, script)).replaceAll("\r\n", "\n"),
+    },
+  );
 }

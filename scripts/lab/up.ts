@@ -80,7 +80,9 @@ export async function labUp(
   };
   const machines: Steps = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
-    ...(appSource ? [{ title: "the app's start script to the legacy host", run: () => installStartScript(env, appSource) }] : []),
+    ...(appSource
+      ? [{ title: "the app's start script to the legacy host", run: () => installStartScript(env, appSource) }]
+      : []),
     deploy("foundation", "agents, TLS, ACLs, identities"),
     {
       title: "secrets in OpenBao",

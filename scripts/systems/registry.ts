@@ -99,7 +99,9 @@ export class RegistryClient {
       return new Map(
         manifest.manifests
           // Attestations are listed as unknown/unknown.
-          .flatMap(({ digest, platform }) => (platform && platform.os !== "unknown" ? [[formatPlatform(platform), digest] as const] : []))
+          .flatMap(({ digest, platform }) =>
+            platform && platform.os !== "unknown" ? [[formatPlatform(platform), digest] as const] : [],
+          )
           // Of several variants, the first one wins.
           .reverse(),
       );

@@ -29,7 +29,10 @@ class World {
 
   /** Platform of the engine's images, and what registries have of an image. */
   platform = "linux/amd64";
-  platforms = new Map([["linux/arm64", digestOf(6)], ["linux/amd64", digestOf(4)]]);
+  platforms = new Map([
+    ["linux/arm64", digestOf(6)],
+    ["linux/amd64", digestOf(4)],
+  ]);
 
   engine = {
     call: async (args: readonly string[]) => {

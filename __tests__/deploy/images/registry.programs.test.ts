@@ -50,7 +50,9 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
       images: { ...environment.images, backend: `${host}/backend`, lockFile: join(folder, "lock.json") },
     };
     const build = () =>
-      engine.text(["build", "--platform", "linux/amd64", "--tag", `${BUILT}:${tag}`, "-"], { input: `FROM scratch\nLABEL content="${content}"\n` });
+      engine.text(["build", "--platform", "linux/amd64", "--tag", `${BUILT}:${tag}`, "-"], {
+        input: `FROM scratch\nLABEL content="${content}"\n`,
+      });
     await imagesCommand(() => env, {
       variables: {},
       write: (text) => lines.push(text),

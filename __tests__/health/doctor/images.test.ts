@@ -14,7 +14,9 @@ async function check(respond: Respond, digest = pinned.haproxy.digest) {
     writeFileSync(join(files, "images.lock.json"), JSON.stringify({ ...pinned, haproxy: { digest, source: "lts" } }));
     const env = doubledEnvironment({ files });
     const images = { ...env.images, haproxy: `${new URL(double.url).host}/haproxy` };
-    const { verdict } = await runCheck({ ...env, images }, "images.haproxy", { registry: { username: "a", password: "b" } });
+    const { verdict } = await runCheck({ ...env, images }, "images.haproxy", {
+      registry: { username: "a", password: "b" },
+    });
     // The password is for the environment's own registry.
     expect(double.requests.filter(({ headers }) => headers.authorization)).toEqual([]);
     return verdict;
@@ -24,13 +26,19 @@ async function check(respond: Respond, digest = pinned.haproxy.digest) {
   }
 }
 
-const index = (...architectures: string[]): Respond => () => ({
-  body: { manifests: architectures.map((architecture) => ({ digest: "sha256:1", platform: { os: "linux", architecture } })) },
-});
-const single = (architecture: string): Respond => ({ path }) => {
-  if (path.includes("/manifests/")) return { body: { config: { digest: "sha256:2" } } };
-  return path === "/cdn" ? { body: { os: "linux", architecture } } : { status: 307, headers: { location: "/cdn" } };
-};
+const index =
+  (...architectures: string[]): Respond =>
+  () => ({
+    body: {
+      manifests: architectures.map((architecture) => ({ digest: "sha256:1", platform: { os: "linux", architecture } })),
+    },
+  });
+const single =
+  (architecture: string): Respond =>
+  ({ path }) => {
+    if (path.includes("/manifests/")) return { body: { config: { digest: "sha256:2" } } };
+    return path === "/cdn" ? { body: { os: "linux", architecture } } : { status: 307, headers: { location: "/cdn" } };
+  };
 const removed: Respond = () => ({ status: 401, headers: { "www-authenticate": 'Basic realm="hub"' } });
 
 test.each<[string, string, Respond]>([

@@ -7,6 +7,7 @@ import {
   reachOutcome,
   recursorsOutcome,
 } from "../../../scripts/health/doctor/checks/node-network";
+import { ownershipOutcome } from "../../../scripts/health/doctor/checks/node-ownership";
 import { legacyOutcome, portsOutcome, portUses } from "../../../scripts/health/doctor/checks/node-ports";
 import { nodeChecks, sshTrouble } from "../../../scripts/health/doctor/checks/nodes";
 import type { Outcome } from "../../../scripts/health/doctor/check";
@@ -17,14 +18,31 @@ import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } fr
 const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;
 const mend = (outcome: Outcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
 
+test.each([
+  [[], "pass"],
+  [["/var/lib/consul/raft"], "fail"],
+  [undefined, "inconclusive"],
+])("ownership with the findings %j: %s", (foreign, verdict) => {
+  expect(ownershipOutcome(facts({ foreign })).verdict).toBe(verdict);
+});
+
 describe("ports", () => {
-  const listening = (...listeners: Listener[]) => facts({ listeners });
+  const listening = (...listeners: Listener[]) => facts({ listeners, marked: true });
   const on = (
     port: number,
     address = "*",
     program: string | undefined = "python3",
     protocol: "tcp" | "udp" = "tcp",
   ): Listener => ({ protocol, address, port, program });
+
+  test.each([{ marked: false }, { marked: true, foreign: ["a running nomad agent (pid 7)"] }])(
+    "a Nomad that we did not install does not hold its port for the platform: %j",
+    (ownership) => {
+      expect(portsOutcome(env, dataNode, facts({ listeners: [on(4646, "*", "nomad")], ...ownership })).verdict).toBe(
+        "fail",
+      );
+    },
+  );
 
   test("every port of agents, gateway and data is asked for, the last on the data node alone", () => {
     expect(portUses(env, dataNode).map((use) => `${use.protocol} ${use.port}`)).toEqual([

@@ -205,7 +205,9 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
         const home = homeOf(origin);
         // By the platform's own digest where possible: the engine may hold another platform under the index's digest.
         // Where only the engine can log in to the origin, it selects the platform itself.
-        const platforms = await registry(task.door, home.host).platforms(home.repository, digest).catch(() => undefined);
+        const platforms = await registry(task.door, home.host)
+          .platforms(home.repository, digest)
+          .catch(() => undefined);
         if (platforms) requirePlatform(from, platforms.keys(), platform);
         const selected = platforms?.get(platform) ?? digest;
         const reference = `${target}:${selected.slice("sha256:".length, "sha256:".length + 12)}`;

@@ -31,7 +31,10 @@ function split(reference: string): readonly [repository: string, tag: string] {
  * @returns for the lock file
  * @throws Error when the tag is another image's, the push fails, or the registry then has another one
  */
-export async function pushImage(reference: string, { engine, registry, platform, say, wait }: PushOptions): Promise<LockedImage> {
+export async function pushImage(
+  reference: string,
+  { engine, registry, platform, say, wait }: PushOptions,
+): Promise<LockedImage> {
   const [repository, tag] = split(reference);
   const home = homeOf(repository);
   const client = registry(home.host);
@@ -41,7 +44,9 @@ export async function pushImage(reference: string, { engine, registry, platform,
       `${reference} is not in this machine's engine; build it first: gvfx images build --source <checkout>`,
     );
   // Before the push, which would use up the tag. The containerd image store may name no platform, so the registry is checked too.
-  const local = (await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])).output.trim();
+  const local = (
+    await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])
+  ).output.trim();
   if (/^\w+\/\w+$/.test(local)) requirePlatform(reference, [local], platform);
   const lockEntry = async (digest: string): Promise<LockedImage> => {
     requirePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
@@ -87,7 +92,10 @@ async function repoDigests(
 }
 
 /** @returns the digest that the engine says it pushed */
-async function pushed4times(reference: string, { engine, say, wait }: Omit<PushOptions, "registry" | "platform">): Promise<string> {
+async function pushed4times(
+  reference: string,
+  { engine, say, wait }: Omit<PushOptions, "registry" | "platform">,
+): Promise<string> {
   for (let tries = 1; ; tries++) {
     const { status, output, complaint } = await engine.call(["push", reference]);
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];

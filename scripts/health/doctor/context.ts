@@ -55,14 +55,19 @@ export function createContext(
   const looks = new Map<string, Promise<NodeFacts>>();
   let devices: Promise<TailnetDevice[]> | undefined;
   const { tailnet } = env;
-  const registry = new RegistryClient(reach(env.images.registry.host), { signal, ca: credentials.registryCa }, credentials.registry);
+  const registry = new RegistryClient(
+    reach(env.images.registry.host),
+    { signal, ca: credentials.registryCa },
+    credentials.registry,
+  );
   return {
     env,
     credentials,
     consul: new ConsulClient(env.consul.address, { signal, ca: credentials.consulCa }, credentials.consulToken),
     vault: (server) => vaultAt(env, credentials, { signal, reach }, server),
     registry,
-    registryAt: (host) => (host === registryName(env.images.registry.host) ? registry : new RegistryClient(host, { signal })),
+    registryAt: (host) =>
+      host === registryName(env.images.registry.host) ? registry : new RegistryClient(host, { signal }),
     vultr: new VultrClient(credentials.vultrKey, { signal }, apis.vultr),
     tailscale:
       tailnet.enabled && credentials.tailscale

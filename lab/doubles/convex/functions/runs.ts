@@ -93,7 +93,7 @@ function list(collect: typeof ingestionRuns, args: QueryFunction["args"], defaul
   };
 }
 
-const endRun = (status: Value, now: string): Fields => ({ status, updated_at: now, finished_at: now });
+const endRun = (status: Value | undefined, now: string): Fields => ({ status, updated_at: now, finished_at: now });
 
 function complete(table: string): MutationFunction {
   return {
@@ -156,7 +156,11 @@ const startIfIdle: MutationFunction = {
       "ingestion_runs",
       stale.map(({ document, fields }) => ({
         document,
-        fields: { ...endRun("failed", now), error_summary: "timeout", error_count: Number(fields.error_count ?? 0) + 1 },
+        fields: {
+          ...endRun("failed", now),
+          error_summary: "timeout",
+          error_count: Number(fields.error_count ?? 0) + 1,
+        },
       })),
     );
     const timedOut = stale.map(({ fields }) => fields.id).find((id) => typeof id === "string") ?? null;

@@ -1,5 +1,12 @@
 /** Checks, from this machine, that each image is in its registry for the nodes' platform. */
-import { imageRolesOf, nodePlatform, pinnedRepository, SILO, type ImageRole, type LockedImage } from "../../../../contracts/images";
+import {
+  imageRolesOf,
+  nodePlatform,
+  pinnedRepository,
+  SILO,
+  type ImageRole,
+  type LockedImage,
+} from "../../../../contracts/images";
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
@@ -32,7 +39,12 @@ export function imageChecks(env: Environment): Check[] {
   });
 }
 
-async function checkImage(context: DoctorContext, role: ImageRole, image: string, { digest }: LockedImage): Promise<Outcome> {
+async function checkImage(
+  context: DoctorContext,
+  role: ImageRole,
+  image: string,
+  { digest }: LockedImage,
+): Promise<Outcome> {
   const { env, credentials } = context;
   const { host, repository } = homeOf(image);
   const registry = context.registryAt(host);

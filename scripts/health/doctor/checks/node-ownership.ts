@@ -10,6 +10,9 @@ export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {
       "Give the login sudo without a password (see the check login); apt-get install -y procps",
     );
   if (foreign.length > 0)
-    return fail(`not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`, FOREIGN_AGENT_FIX);
+    return fail(
+      `not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`,
+      FOREIGN_AGENT_FIX,
+    );
   return pass(marked ? "deployed by the platform" : "no agent, unit or Raft directory");
 }

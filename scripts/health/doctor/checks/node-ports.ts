@@ -87,7 +87,11 @@ function collides(use: PortUse, listener: Listener): boolean {
   );
 }
 
-export function portsOutcome(env: Environment, node: ProbedNode, { listeners, root, marked, foreign }: NodeFacts): Outcome {
+export function portsOutcome(
+  env: Environment,
+  node: ProbedNode,
+  { listeners, root, marked, foreign }: NodeFacts,
+): Outcome {
   if (!listeners) return inconclusive("what listens could not be seen", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
   const ours = marked && foreign?.length === 0;
@@ -96,7 +100,8 @@ export function portsOutcome(env: Environment, node: ProbedNode, { listeners, ro
   const taken: { readonly use: PortUse; readonly listener: Listener }[] = [];
   for (const use of uses) {
     for (const listener of listeners.filter((l) => collides(use, l))) {
-      const expected = ours && use.programs.includes(listener.program ?? "") && (use.programs !== CONTAINER || nomadRuns);
+      const expected =
+        ours && use.programs.includes(listener.program ?? "") && (use.programs !== CONTAINER || nomadRuns);
       if (expected) own.push(`${use.port}`);
       else taken.push({ use, listener });
     }

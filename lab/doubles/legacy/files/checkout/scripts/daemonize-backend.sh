@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# gvfx double of the app's start script: the same verbs, pid files, logs and output.
+# A double of the app's start script: the same verbs, pid files, logs and output.
 # Like the original, it knows no lease, "stop" waits for nothing, and "status" always exits 0.
 set -eu
 cd "$(dirname "$0")/.."
