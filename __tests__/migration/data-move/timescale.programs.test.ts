@@ -117,6 +117,15 @@ described("with a Postgres of this machine", () => {
     expect(await database.check(false)).toEqual([]);
   });
 
+  test("a table that only the platform's running API has created stays, empty", async () => {
+    sql("platform", "CREATE TABLE ops_alerts (id text); INSERT INTO ops_alerts VALUES ('replaced')");
+    const database = moved();
+    await database.copy();
+    const after = await database.fingerprint("nomad");
+    expect([after.get("ops_alerts")?.rows, after.get("trades")?.rows]).toEqual([0, 500]);
+    await database.clear();
+  });
+
   test("another database than the environment names is not moved", async () => {
     expect(await moved("legacy", "other").check(false)).toEqual([
       expect.stringMatching(/127\.0\.0\.1:\d+\/legacy.*127\.0\.0\.1:\d+\/other/),

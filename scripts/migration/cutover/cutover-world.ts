@@ -248,7 +248,10 @@ async function doctorChecks(door: Door, ended: AbortSignal): Promise<Checked[]> 
   const { signal, release } = bounded(DOCTOR_LIMIT, ended);
   try {
     const results = await runChecks(
-      allChecks(env).filter(({ id }) => !isDisposable(env) || !OF_THE_MACHINE_BELOW.test(id)),
+      // The images already run by now: a public registry's rate limit must not hold up a cutover.
+      allChecks(env)
+        .filter(({ id }) => !id.startsWith("images."))
+        .filter(({ id }) => !isDisposable(env) || !OF_THE_MACHINE_BELOW.test(id)),
       createContext(env, credentials, {
         signal,
         sshVariables: withoutCredentials(variables),

@@ -180,7 +180,7 @@ export interface Timescale {
   targetUrl(): Promise<string>;
   /** @param replace whether rows of the target may go @returns what stands in the way: a missing program, such rows, a database that is not reached */
   check(replace: boolean): Promise<readonly string[]>;
-  /** Copies the schema and its rows, replacing what the target has of it. */
+  /** Copies the schema and its rows, replacing what the target has of it. Tables that only the target has are emptied. */
   copy(): Promise<void>;
   /** By table: rows, and a hash over them that does not depend on their order. */
   fingerprint(side: Side): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;

@@ -39,6 +39,15 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       "nomad",
       `SELECT format('DROP TABLE IF EXISTS %I.%I CASCADE', n.nspname, c.relname) FROM ${tables} \\gexec`,
     ));
+  /** Drops the tables that the copy brings, and only empties the others: a running API creates its tables once, and fails without them. */
+  const makeRoom = async (): Promise<void> => {
+    const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(literal).join(", ")}]::name[]`;
+    const verb = `CASE WHEN c.relname = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
+    await psql(
+      "nomad",
+      `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`,
+    );
+  };
   return {
     targetUrl,
     async check(replace) {
@@ -97,7 +106,7 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
     async copy() {
       const [from, to] = await Promise.all([source(), target()]);
       // A copy that broke off is in one transaction, and one that was done is done again.
-      await clear();
+      await makeRoom();
       // Variables of a subshell: arguments of env would be seen in the list of processes. By table, so the schema itself is left as it is.
       await bash(`(export ${from}; exec pg_dump --format=custom --table=${quoted(`"${named.schema}".*`)} --no-owner --no-privileges) |
   (export ${to}; exec pg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE")`);
