@@ -199,3 +199,15 @@ test.each(PLANTED)("the environment is refused for %s", (_, edits, message) => {
   expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(EnvironmentError);
   expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(message);
 });
+
+test.each([
+  ["Gold-USDT", 2, "pass"],
+  ["Gold-USDT", 2.75, "fail"],
+  ["XAUTUSDT", 2, "fail"],
+])(
+  "only an unstreamed pair is judged by the pace of polling: %s, silent for %d minutes: %s",
+  (pair, minutes, verdict) => {
+    const times = [NOW - 3 * MINUTE, NOW - minutes * MINUTE, NOW];
+    expect(assessTimes(pair, "ticker", times, coverage, NOW).verdict).toBe(verdict);
+  },
+);

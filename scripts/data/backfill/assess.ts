@@ -1,5 +1,6 @@
 /** Verdicts over what was read of one pair and feed. Pure: what is allowed comes from the environment (`coverage`). */
 import { FEED_RECORDS, FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
+import type { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { intervalMs } from "./interval";
 import { overall, type CoverageCell, type CoverageVerdict, type Series } from "./report";
@@ -59,6 +60,12 @@ export function assessCandles(
   return cell(pair, "candles", settings, now, judged);
 }
 
+/** The app polls what the exchange does not stream: open interest, and every feed of an unstreamed pair. They share one pace. */
+function allowedSilence(pair: string, feed: Feed, { maxSilence }: CoverageSettings): Duration {
+  const polled = maxSilence.open_interest;
+  return mayBeEmpty(pair) && polled.isLongerThan(maxSilence[feed]) ? polled : maxSilence[feed];
+}
+
 export function assessTimes(
   pair: string,
   feed: Exclude<Feed, "candles">,
@@ -66,7 +73,7 @@ export function assessTimes(
   settings: CoverageSettings,
   now: number,
 ): CoverageCell {
-  const allowed = settings.maxSilence[feed];
+  const allowed = allowedSilence(pair, feed, settings);
   const judge = (): Judged => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: reading.unread };
     const window = windowOf(feed, settings, now);
