@@ -154,6 +154,16 @@ SQL
 exec docker-entrypoint.sh "$@"
 `;
 
+/**
+ * Each process of the app runs CREATE ... IF NOT EXISTS on first use. When two do so at once, Postgres fails one with a
+ * duplicate key, and that process repeats the error until it restarts, while /health answers 200. This makes them take turns.
+ */
+const SERIALIZE_DDL = `CREATE SCHEMA IF NOT EXISTS gvfx_platform;
+CREATE OR REPLACE FUNCTION gvfx_platform.serialize_ddl() RETURNS event_trigger LANGUAGE plpgsql SET search_path = pg_catalog
+  AS 'BEGIN PERFORM pg_advisory_xact_lock(hashtext(''gvfx_serialize_ddl'')); END';
+SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN (''CREATE TABLE'', ''CREATE INDEX'') EXECUTE FUNCTION gvfx_platform.serialize_ddl()'
+  WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
+
 /** Creates the roles and databases, and sets their passwords to what Vault says. Safe to repeat. Passwords go through psql variables, never through arguments. */
 export const ROLES = `#!/bin/bash
 set -euo pipefail
@@ -172,5 +182,7 @@ ALTER ROLE ${APP_ROLE} PASSWORD :'app_password';
 ALTER ROLE ${BACKUP_ROLE} LOGIN REPLICATION NOSUPERUSER NOCREATEDB NOCREATEROLE PASSWORD :'backup_password';
 SELECT format('CREATE DATABASE %I OWNER ${CONVEX_ROLE}', :'convex_database') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'convex_database') \\gexec
 SELECT 'CREATE DATABASE ${APP_DATABASE} OWNER ${APP_ROLE}' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '${APP_DATABASE}') \\gexec
+\\connect ${APP_DATABASE}
+${SERIALIZE_DDL}
 SQL
 `;
