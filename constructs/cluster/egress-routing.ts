@@ -42,16 +42,24 @@ consul_dns() { # -C, -I or -D
     -m string --algo kmp --icase --hex-string "$consul_suffix" -j DNAT --to-destination "$address"
 }
 
+# The agent's reply carries 100.100.100.100 as its source, which tailscaled's anti-spoofing rule drops outside tailscale0.
+consul_dns_replies() { # -C, -I or -D
+  iptables -w "$1" ts-input -i lo -s 100.100.100.100 -p udp --sport 53 -j ACCEPT 2>/dev/null
+}
+
 ensure_routing() {
   ensure_rules -4 || return 1
   [ ! -e /proc/net/if_inet6 ] || ensure_rules -6 || return 1
   # Strict reverse path filtering would drop replies to probes: the machine's own route to their source is not tailscale0.
   sysctl -qew net.ipv4.conf.tailscale0.rp_filter=2
   consul_dns -C 2>/dev/null || consul_dns -I
+  # The chain exists only while tailscaled is up.
+  consul_dns_replies -C || consul_dns_replies -I || true
 }
 
 remove_routing() {
   consul_dns -D
+  consul_dns_replies -D
   for family in -4 -6; do
     list_rules "$family" | sort -r | while read -r pref _; do ip "$family" rule del pref "$pref"; done
   done
