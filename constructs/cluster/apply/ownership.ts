@@ -24,7 +24,7 @@ export function ownershipSettings(env: Environment, root: string = ""): Readonly
   return {
     state: root + ROLLOUT_STATE,
     consul_unit: root + consul.unit,
-    gossip_config: root + consul.gossip,
+    own_argument: `-config-file=${consul.gossip}`,
     agent_paths: paths
       .filter((path) => !placedByOperator.includes(path))
       .map((path) => root + path)
@@ -36,7 +36,7 @@ export function ownershipSettings(env: Environment, root: string = ""): Readonly
 export const FOREIGN_AGENTS = String.raw`
 # Releases without the mark left a fingerprint or, when interrupted, at least the Consul unit, which they wrote first.
 is_ours() {
-  [ -e "$state/owner" ] || [ -e "$state/nomad" ] || [ -e "$state/consul" ] || grep -qsF -- "-config-file=$gossip_config" "$consul_unit"
+  [ -e "$state/owner" ] || [ -e "$state/nomad" ] || [ -e "$state/consul" ] || grep -qsF -- "$own_argument" "$consul_unit"
 }
 
 # Arguments are not printed, since they may hold keys. An agent in a container with its own network is not in our way.

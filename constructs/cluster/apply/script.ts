@@ -89,6 +89,7 @@ export function applySettings(
     consul_url: env.versions.consul.url,
     consul_sha256: env.versions.consul.sha256,
     gossip_key_file: root + env.consul.gossipKeyFile,
+    gossip_config: root + consul.gossip,
     consul_ca_file: env.consul.address.startsWith("https:") ? root + env.consul.caFile : "",
     consul_ca_copy: root + consul.ca,
     egress_program: root + EGRESS_PROGRAM,

@@ -12,6 +12,7 @@ import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
 import { homeOf } from "../../../deploy/images/reference";
 import { UnexpectedAnswer } from "../../../systems/http";
+import { registryName } from "../../../systems/registry";
 import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
 import type { DoctorContext } from "../context";
 import { ask } from "../explain";
@@ -28,7 +29,7 @@ export function imageChecks(env: Environment): Check[] {
       id: `images.${role}`,
       target: "Images",
       title: `${role} can be pulled`,
-      needs: [host],
+      needs: [host, ...(needsLogin(env, host) ? ["REGISTRY_USERNAME, REGISTRY_PASSWORD"] : [])],
       run: (context) =>
         ask(
           service,
@@ -50,7 +51,7 @@ async function checkImage(
   const registry = context.registryAt(host);
   const own = registry === context.registry;
   const fix = suggestFix(env, role, image);
-  if (own && env.images.registry.credentials.delivery !== "none" && !credentials.registry)
+  if (needsLogin(env, host) && !credentials.registry)
     return inconclusive("not checked: REGISTRY_USERNAME and REGISTRY_PASSWORD are not set", "Fix registry.pull first");
   const denied = fail(`${image} was removed, or needs other credentials`, fix);
 
@@ -72,6 +73,10 @@ async function checkImage(
     if (error instanceof UnexpectedAnswer && [401, 403].includes(error.status)) return denied;
     throw error;
   }
+}
+
+function needsLogin({ images: { registry } }: Environment, host: string): boolean {
+  return host === registryName(registry.host) && registry.credentials.delivery !== "none";
 }
 
 function suggestFix({ name }: Environment, role: ImageRole, image: string): string {
