@@ -52,7 +52,10 @@ async function checkImage(
   const own = registry === context.registry;
   const fix = suggestFix(env, role, image);
   if (needsLogin(env, host) && !credentials.registry)
-    return inconclusive("not checked: REGISTRY_USERNAME and REGISTRY_PASSWORD are not set", "Fix registry.pull first");
+    return inconclusive(
+      "not checked: REGISTRY_USERNAME and REGISTRY_PASSWORD are not set",
+      "export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>",
+    );
   const denied = fail(`${image} was removed, or needs other credentials`, fix);
 
   if (digest === null) {
