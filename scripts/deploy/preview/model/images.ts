@@ -1,5 +1,5 @@
 /** Which images are pinned, and which jobs run them. */
-import { IMAGE_ROLES, type ImageLock, type ImageRole } from "../../../../contracts/images";
+import { IMAGE_ROLES, pinnedRepository, type ImageLock, type ImageRole } from "../../../../contracts/images";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
 
@@ -14,13 +14,14 @@ export interface ImageModel {
 }
 
 export function imageModels(env: Environment, lock: ImageLock, specs: readonly JobSpec[]): ImageModel[] {
+  const repositoryOf = (role: ImageRole): string => pinnedRepository(env.images[role], lock[role]);
   return IMAGE_ROLES.map((role) => ({
     role,
-    repository: env.images[role],
+    repository: repositoryOf(role),
     digest: lock[role].digest,
     source: lock[role].source,
     jobs: specs
-      .filter((spec) => spec.group.tasks.some((task) => task.image.split("@")[0] === env.images[role]))
+      .filter((spec) => spec.group.tasks.some((task) => task.image.split("@")[0] === repositoryOf(role)))
       .map((spec) => spec.id),
   }));
 }
