@@ -1,5 +1,6 @@
 /** Two procedures at once: which is refused, what it is told, and how a claim ends. */
 import { install } from "@sinonjs/fake-timers";
+import { Duration } from "../../contracts/units";
 import { Refusal } from "../../scripts/command/frame";
 import { claimsIn, KEY, MemoryKv } from "./memory-kv";
 
@@ -86,4 +87,35 @@ test("the removal of a claim ends the procedure that relies on it", async () => 
   await clock.tickAsync(5_000);
   expect(held.lost.aborted).toBe(true);
   clock.uninstall();
+});
+
+describe("downtime", () => {
+  const stored = async () => (await other().all())[0];
+  const downtime = { step: "stop", until: "2026-02-01T12:05:00.000Z" };
+
+  test.each(["endDowntime", "rest"] as const)("survives another client's write, and %s clears it", async (end) => {
+    const held = await claimsIn(kv).take("cutover", "cutover");
+    await held.beginDowntime("stop", Duration.minutes(5));
+    await (await other().take("backfill")).release();
+    expect(await stored()).toMatchObject({ downtime });
+    await held[end]();
+    expect(await stored()).not.toHaveProperty("downtime");
+  });
+
+  test("does not wake a resting claim", async () => {
+    const held = await claimsIn(kv).take("cutover", "cutover");
+    await held.rest();
+    await held.beginDowntime("stop", Duration.minutes(5));
+    expect(await stored()).toMatchObject({ beat: null });
+  });
+
+  test("is written by the next beat if Consul was unreachable", async () => {
+    const clock = install();
+    const held = await claimsIn(kv).take("cutover", "cutover");
+    jest.spyOn(kv, "read").mockRejectedValueOnce(new Error("no leader"));
+    await held.beginDowntime("stop", Duration.minutes(5));
+    await clock.tickAsync(5_000);
+    clock.uninstall();
+    expect(await stored()).toMatchObject({ downtime });
+  });
 });

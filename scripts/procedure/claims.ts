@@ -64,6 +64,8 @@ const claimSchema = z.object({
   run: z.string(),
   /** Changes every few seconds while the process is at work; null: the work rests. */
   beat: z.number().nullable(),
+  /** A planned stop. The guardian neither pages for it nor revives jobs until that ISO time, as long as `beat` changes. */
+  downtime: z.object({ step: z.string(), until: z.string() }).optional(),
 });
 export type Claim = z.infer<typeof claimSchema>;
 
@@ -94,6 +96,12 @@ export interface Held {
   release(): Promise<void>;
   /** The work is half done, and its process ends. */
   rest(): Promise<void>;
+  /**
+   * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `rest` clears it.
+   * Like `endDowntime`, it does not fail while Consul is unreachable: every beat repeats the write.
+   */
+  beginDowntime(step: string, atMost: Duration): Promise<void>;
+  endDowntime(): Promise<void>;
 }
 
 export class Claims {
@@ -205,18 +213,26 @@ export class Claims {
       claims.some((claim) => claim.run === run)
         ? claims.map((claim) => (claim.run === run ? { ...claim, ...next } : claim))
         : undefined;
-    const timer = setInterval(() => {
+    let downtime: Claim["downtime"];
+    let stopped = false;
+    const renew = (): Promise<void> => {
+      if (stopped) return writing;
       const began = this.clock.now().getTime();
       writing = writing
         .then(async () => {
-          if (await this.change(mine({ beat: ++beat }))) beatAt = began;
+          if (await this.change(mine({ beat: ++beat, downtime }))) beatAt = began;
           else lost.abort();
         })
         .catch(() => undefined);
-      if (!lasts && began - beatAt >= RESTS_AFTER.milliseconds) lost.abort();
+      return writing;
+    };
+    const timer = setInterval(() => {
+      void renew();
+      if (!lasts && this.clock.now().getTime() - beatAt >= RESTS_AFTER.milliseconds) lost.abort();
     }, BEAT_EVERY.milliseconds);
     timer.unref();
     const stop = async (): Promise<void> => {
+      stopped = true;
       clearInterval(timer);
       await writing;
     };
@@ -229,7 +245,16 @@ export class Claims {
       rest: async () => {
         await stop();
         // Other clients see it after three missed beats anyway.
-        await this.change(mine({ beat: null })).catch(() => undefined);
+        await this.change(mine({ beat: null, downtime: undefined })).catch(() => undefined);
+      },
+      beginDowntime: (step, atMost) => {
+        downtime = { step, until: new Date(this.clock.now().getTime() + atMost.milliseconds).toISOString() };
+        return renew();
+      },
+      endDowntime: async () => {
+        if (!downtime) return;
+        downtime = undefined;
+        await renew();
       },
     };
   }

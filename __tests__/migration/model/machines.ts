@@ -26,6 +26,8 @@ const NO_CLAIM: Held = {
   lost: new AbortController().signal,
   release: async () => undefined,
   rest: async () => undefined,
+  beginDowntime: async () => undefined,
+  endDowntime: async () => undefined,
 };
 
 export class Machines {

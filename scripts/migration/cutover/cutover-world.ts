@@ -61,6 +61,8 @@ const UNDER_ANOTHER: Held = {
   lost: new AbortController().signal,
   release: async () => undefined,
   rest: async () => undefined,
+  beginDowntime: async () => undefined,
+  endDowntime: async () => undefined,
 };
 /** As `gvfx doctor` bounds itself: a node that is slow to log in to and slow to write. */
 const DOCTOR_LIMIT = Duration.seconds(60);
