@@ -44,6 +44,13 @@ export function expectTranscript(
     ].join("\n"),
   );
   const file = transcriptOf(command);
+  const recorded = /(?:^|\n)exit (\d+)\n$/.exec(scenesOf(file).get(scene) ?? "")?.[1];
+  // The exit status is behaviour, not wording: -u must not turn a refusal into a success.
+  if (recorded !== undefined && Number(recorded) !== Number(status ?? 0))
+    throw new Error(
+      `The exit status is no longer ${recorded}, and -u updates only the wording:\n${text}` +
+        `Fix: if the new status is right, edit the "exit" line of the scene "${scene}" in ${file}`,
+    );
   if (updates() === "all" || (!scenesOf(file).has(scene) && updates() === "new"))
     write(file, () => [...scenesOf(file).set(scene, text)].sort(byTitle).map(drawn).join("\n"));
   try {

@@ -133,6 +133,7 @@ describe("coverage", () => {
     const gone = Math.floor(now / MINUTE) * MINUTE - 77 * MINUTE;
     await fill("BTC-USDT", (feed, time) => feed !== "candles" || time !== gone);
     await gvfx("coverage --pairs BTC-USDT");
+    expect(process.exitCode).toBe(1);
     transcript("coverage --pairs BTC-USDT", "one candle missing", [
       [iso(gone - MINUTE), "‹the one before›"],
       [iso(gone + MINUTE), "‹the one after›"],
@@ -154,6 +155,7 @@ describe("coverage", () => {
     platform.refuse = (path, args) =>
       path === "data:query" && args.table === "bingx_trades" ? "Too many documents read" : undefined;
     await gvfx("coverage --pairs BTC-USDT");
+    expect(process.exitCode).toBe(2);
     transcript("coverage --pairs BTC-USDT", "a query fails");
   });
 

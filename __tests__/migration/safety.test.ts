@@ -1,0 +1,87 @@
+/** The state that a finished, refused or failed migration command leaves, over the in-memory doubles. Transcripts hold only its wording. */
+import { Operator as CutoverOperator } from "./cutover/operator";
+import { FakeWorld } from "./data-move/fake-world";
+import { moved, Operator } from "./data-move/operator";
+
+const UNDO = ["move", "undo", "--give-up-new-writes"];
+const copyState = ({ world: { state } }: Operator) =>
+  structuredClone([state.running, state.files, state.source, state.target, state.killSwitch, state.evidence]);
+
+describe("cutover", () => {
+  test("and rollback hand over worker and traffic, and never run two workers", async () => {
+    const operator = new CutoverOperator();
+    const { world } = operator;
+    expect((await operator.types("run")).status).toBe(0);
+    expect([world.owner, world.traffic_, world.running.size]).toEqual(["nomad", "nomad", 0]);
+    const changes = [...world.changes];
+    await operator.types("run");
+    expect(world.changes).toEqual(changes);
+    expect((await operator.types("roll-back")).status).toBe(0);
+    expect([world.owner, world.traffic_, world.running.size]).toEqual(["legacy", "legacy", 3]);
+    expect(world.most).toBe(1);
+  });
+
+  test("is not done when requests fail after legacy was stopped", async () => {
+    const operator = new CutoverOperator();
+    const { world } = operator;
+    const traffic = world.traffic.bind(world);
+    world.traffic = async (requests) =>
+      world.running.has("api")
+        ? traffic(requests)
+        : { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } };
+    expect((await operator.types("run")).status).toBe(1);
+    expect(JSON.parse((await operator.types("status", "--json")).out)).toMatchObject({
+      state: "stopped",
+      stop: { step: "retire-legacy" },
+    });
+  });
+});
+
+describe("data move", () => {
+  test.each(["--resume", "undo"])("%s without a move changes nothing", async (word) => {
+    const operator = new Operator();
+    const before = copyState(operator);
+    expect((await operator.types("move", word)).code).toBe(1);
+    expect(copyState(operator)).toEqual(before);
+  });
+
+  test("an import that loses a row does not pass the gate, and legacy is not started on it", async () => {
+    const operator = new Operator();
+    const { faults, state } = operator.world;
+    const files = { ...state.files };
+    faults.importLoses = "trades";
+    expect((await operator.types("move")).code).toBe(1);
+    expect(state.evidence.verdict).not.toBe("pass");
+    expect([state.files, state.running]).toEqual([files, { worker: false, api: false }]);
+  });
+
+  test("undo changes nothing without --give-up-new-writes", async () => {
+    const operator = await moved();
+    const before = copyState(operator);
+    expect((await operator.types("move", "undo")).code).toBe(1);
+    expect(copyState(operator)).toEqual(before);
+  });
+
+  test("undo keeps the platform's data when it cannot export it", async () => {
+    const operator = await moved();
+    const { target, state } = operator.world;
+    Object.assign(target, { exportTo: () => Promise.reject(new Error("no space left")) });
+    expect((await operator.types(...UNDO)).code).toBe(2);
+    expect(state.target.rows.trades).toEqual(["t1", "t2"]);
+  });
+
+  test("undo neither starts legacy nor empties a database that an env file still names", async () => {
+    const world = new FakeWorld().withTimescale();
+    const { host, state } = world;
+    state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
+    state.files[".env.local"] = "TIMESCALE_URL=postgres://old\n";
+    const operator = await moved(world);
+    Object.assign(host, {
+      replaceFile: async (path: string, text: string) => {
+        if (path !== ".env.local") state.files[path] = text;
+      },
+    });
+    expect((await operator.types(...UNDO)).code).not.toBe(0);
+    expect([state.running, state.timescale.target]).toEqual([{ worker: false, api: false }, { orders: ["o1"] }]);
+  });
+});
