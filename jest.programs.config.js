@@ -4,7 +4,7 @@ module.exports = {
   roots: ["<rootDir>/__tests__"],
   testMatch: ["**/*.programs.test.ts"],
   transform: {
-    "^.+\\.ts$": [
+    "\\.ts$|/runtime/.+\\.mjs$": [
       "@swc/jest",
       {
         jsc: { parser: { syntax: "typescript" }, target: "es2022" },
