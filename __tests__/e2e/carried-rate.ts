@@ -42,12 +42,8 @@ export function carriedRate(): number {
   return Number(process.env.GVFX_E2E_RATE);
 }
 
-/**
- * Tests that count each failed request, where this machine carries the load. Each has a second try: a machine that stalls for a moment
- * fails one request of thousands, once, and a fault of the platform does it again. What failed first is in the output.
- */
+/** Tests that count each failed request, where this machine carries the load. */
 export function describeUnderLoad(title: string, body: () => void): void {
-  jest.retryTimes(1, { logErrorsBeforeRetry: true });
   describeUnless(loadMissing(), title, body);
 }
 

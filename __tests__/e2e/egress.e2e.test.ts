@@ -20,6 +20,7 @@ import {
   namespace,
   running,
 } from "./lab-fixture";
+import { expectOneWorkerDuring } from "./worker-ticks";
 
 const WITH_EGRESS = "lab-with-egress";
 const [WITNESS, EXIT, OWN] = ["198.18.127.13", "198.18.127.14", /^198\.18\.127\.1[12]$/];
@@ -46,6 +47,17 @@ async function ordersComeFrom(source: string | RegExp, within = LONGEST_GAP_S): 
     expect(last?.at).toBeGreaterThan(since);
     expect(last?.source).toMatch(source);
   });
+}
+
+/** Waits until the worker's allocation has left a node. */
+async function awaitWorkerOutside(node: string): Promise<void> {
+  let nodes: string[] = [];
+  await eventually(LONGEST_GAP_S, async () => {
+    nodes = (await running(JOBS.worker)).map(({ NodeName }) => NodeName);
+    expect(nodes).not.toEqual([]);
+    expect(nodes).not.toContain(node);
+  });
+  expect(nodes).toHaveLength(1);
 }
 
 const missing = labMissing() ?? (lab.tailnet ? undefined : "the lab has no tailnet");
@@ -135,13 +147,11 @@ describeUnless(missing, "an exchange that knows addresses", () => {
       askNomad(`/v1/node/${NodeID}/eligibility`, { method: "POST", body: { NodeID, Eligibility } });
     await take("ineligible");
     try {
-      await askNomad(`/v1/allocation/${ID}/stop?namespace=${namespace}`, { method: "POST" });
-      await eventually(LONGEST_GAP_S, async () => {
-        const now = await running(JOBS.worker);
-        expect(now).toHaveLength(1);
-        expect(now[0].NodeID).not.toBe(NodeID);
+      await expectOneWorkerDuring(async () => {
+        await askNomad(`/v1/allocation/${ID}/stop?namespace=${namespace}`, { method: "POST" });
+        await awaitWorkerOutside(NodeName);
+        await ordersComeFrom(WITNESS);
       });
-      await ordersComeFrom(WITNESS);
     } finally {
       await take("eligible");
     }
@@ -149,14 +159,12 @@ describeUnless(missing, "an exchange that knows addresses", () => {
 
   test("a worker that moves to the other node trades from the same address", async () => {
     await awayFromData();
-    const [{ NodeName: from, ID }] = await running(JOBS.worker);
-    await gvfxLab("break", "kill", from);
-    await eventually(LONGEST_GAP_S, async () => {
-      const now = await running(JOBS.worker);
-      expect(now.map((it) => it.ID)).not.toContain(ID);
-      expect(now).toHaveLength(1);
-    });
-    await ordersComeFrom(WITNESS);
+    const [{ NodeName: from }] = await running(JOBS.worker);
+    await expectOneWorkerDuring(async () => {
+      await gvfxLab("break", "kill", from);
+      await awaitWorkerOutside(from);
+      await ordersComeFrom(WITNESS);
+    }, from);
     await allWereTaken();
   });
 
@@ -208,11 +216,10 @@ describeUnless(missing, "an exchange that knows addresses", () => {
       `systemctl stop gvfx-egress; tailscale set --exit-node=; ip rule del pref 5280; ip rule add pref 5265 iif ${EGRESS_NETWORK} lookup main`,
     );
     try {
-      await eventually(LONGEST_GAP_S, async () => {
-        const [worker, ...more] = await running(JOBS.worker);
-        expect([worker?.NodeName === node, more]).toEqual([false, []]);
+      await expectOneWorkerDuring(async () => {
+        await awaitWorkerOutside(node);
+        await ordersComeFrom(/198\.18\.127\.1[34]/);
       });
-      await ordersComeFrom(/198\.18\.127\.1[34]/);
     } finally {
       await inMachine(node, "sh", "-ec", "ip rule del pref 5265; systemctl start gvfx-egress");
     }

@@ -14,6 +14,7 @@ import {
   nomadJson,
   running,
 } from "./lab-fixture";
+import { expectOneWorkerDuring } from "./worker-ticks";
 
 const SECOND_GATEWAY = "http://127.0.0.1:28787/health";
 
@@ -35,27 +36,29 @@ describeUnless(labMissing(), "failures", () => {
     const lost = "server-2";
     const survivor = SECOND_GATEWAY.replace("28787", "18787");
     const began = Date.now();
-    await gvfxLab("break", "kill", lost);
-    await eventually(30, async () => expect((await request(survivor)).status).toBe(200));
-    if (worker.NodeName === lost) {
-      await eventually(90, async () =>
-        expect((await running(JOBS.worker)).map((a) => a.NodeName)).toEqual(["server-1"]),
+    await expectOneWorkerDuring(async () => {
+      await gvfxLab("break", "kill", lost);
+      await eventually(30, async () => expect((await request(survivor)).status).toBe(200));
+      if (worker.NodeName === lost) {
+        await eventually(90, async () =>
+          expect((await running(JOBS.worker)).map((a) => a.NodeName)).toEqual(["server-1"]),
+        );
+        says("the worker's allocation runs on the other node after its node was killed", began);
+        // The lost one's session has to end first, and its lock-delay after it.
+        await eventually(45, async () =>
+          expect(await gvfxLease<LeaseStatus>("status")).toMatchObject({
+            exit: 0,
+            holder: { side: "nomad", worker: { node: "server-1", phase: "active" } },
+          }),
+        );
+        says("the worker has the lease there and runs again", began);
+      }
+      await eventually(120, async () =>
+        expect((await running(JOBS.api)).filter((a) => a.NodeName === "server-1").length).toBeGreaterThanOrEqual(1),
       );
-      says("the worker's allocation runs on the other node after its node was killed", began);
-      // The lost one's session has to end first, and its lock-delay after it.
-      await eventually(45, async () =>
-        expect(await gvfxLease<LeaseStatus>("status")).toMatchObject({
-          exit: 0,
-          holder: { side: "nomad", worker: { node: "server-1", phase: "active" } },
-        }),
-      );
-      says("the worker has the lease there and runs again", began);
-    }
-    await eventually(120, async () =>
-      expect((await running(JOBS.api)).filter((a) => a.NodeName === "server-1").length).toBeGreaterThanOrEqual(1),
-    );
-    await gvfxLab("heal");
-    await well();
+      await gvfxLab("heal");
+      await well();
+    });
     says("all well after a killed node came back", began);
     expect(
       (await nomadJson<{ Name: string; Status: string }[]>("/v1/nodes"))
@@ -72,20 +75,24 @@ describeUnless(labMissing(), "failures", () => {
         .map((a) => a.ID)
         .sort();
     const before = await ids();
-    await gvfxLab("break", "pause", "server-1", "--for", "10s");
-    await well();
+    await expectOneWorkerDuring(async () => {
+      await gvfxLab("break", "pause", "server-1", "--for", "10s");
+      await well();
+    });
     expect(await ids()).toEqual(before);
   }, 300_000);
 
   test("a node is cut off: the scheduler notices, and nothing is left twice after the cut is healed", async () => {
-    await gvfxLab("break", "partition", "server-2");
-    await eventually(60, async () =>
-      expect(
-        (await nomadJson<{ Name: string; Status: string }[]>("/v1/nodes")).find((n) => n.Name === "server-2")?.Status,
-      ).not.toBe("ready"),
-    );
-    await gvfxLab("heal");
-    await well();
+    await expectOneWorkerDuring(async () => {
+      await gvfxLab("break", "partition", "server-2");
+      await eventually(60, async () =>
+        expect(
+          (await nomadJson<{ Name: string; Status: string }[]>("/v1/nodes")).find((n) => n.Name === "server-2")?.Status,
+        ).not.toBe("ready"),
+      );
+      await gvfxLab("heal");
+      await well();
+    });
     expect(await running(JOBS.worker)).toHaveLength(1);
     expect(await running(JOBS.api)).toHaveLength(2);
   }, 300_000);

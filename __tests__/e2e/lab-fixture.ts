@@ -17,12 +17,9 @@ export const namespace = environment.nomad.namespace;
 /** Of the largest official image, on a slow line. */
 const PULL_LIMIT_MS = 180_000;
 
-/** Why the lab's tests are not run; undefined when they are. The setup before all tests finds it out; GVFX_E2E_UNTIL (seconds since 1970) ends them. */
+/** Why the lab's tests are not run; undefined when they are. The setup before all tests finds it out. */
 export function labMissing(): string | undefined {
-  const { GVFX_E2E_MISSING: missing, GVFX_E2E_UNTIL: until } = process.env;
-  if (!missing && until && Date.now() / 1_000 > Number(until))
-    return "no file begins after GVFX_E2E_UNTIL: this machine was too slow for all of them";
-  return missing || undefined;
+  return process.env.GVFX_E2E_MISSING || undefined;
 }
 
 /** Why the tests that move, replace or take away the lab's data are not run; undefined when they are. Together they take as long as all the others. */
@@ -33,7 +30,10 @@ export function dataTestsMissing(): string | undefined {
   );
 }
 
-/** Why no lab can run here; undefined when one can. Pulls what is missing. */
+/**
+ * Why no lab can run here; undefined when one can. Pulls what is missing.
+ * @throws Error when a lab exists already: this machine can run the tests, so they must not be skipped
+ */
 export function findMissing(): string | undefined {
   if (process.env.GVFX_E2E === "off") return "GVFX_E2E=off";
   if (spawnSync("terraform", ["version"], { stdio: "ignore" }).status !== 0) return "terraform is not on PATH";
@@ -43,7 +43,10 @@ export function findMissing(): string | undefined {
     encoding: "utf8",
   }).stdout.trim();
   if (here && !process.env.GVFX_E2E_REUSE)
-    return "a lab runs here, which the tests would take over and end: end it (npm run gvfx -- lab down), or let them (GVFX_E2E_REUSE=1; GVFX_E2E_KEEP=1 leaves it running after them)";
+    throw new Error(
+      "A lab already exists on this machine. The tests would take it over and remove it.\n" +
+        "Fix: remove it (npm run gvfx -- lab down), or set GVFX_E2E_REUSE=1; GVFX_E2E_KEEP=1 keeps it afterwards",
+    );
   const { images, sources } = lab;
   const official = [
     images.consul,
@@ -206,6 +209,15 @@ export async function running(job: string): Promise<Allocation[]> {
   return (await allocations(job)).filter((a) => a.ClientStatus === "running" && a.DesiredStatus === "run");
 }
 
+/** Stops a job, or starts it again. Keeps its submitted source, which Terraform compares. */
+export async function setJobStopped(job: string, Stop: boolean): Promise<void> {
+  const Job = await nomadJson<{ readonly Version: number }>(`/v1/job/${job}?namespace=${namespace}`);
+  const source = await askNomad(`/v1/job/${job}/submission?namespace=${namespace}&version=${Job.Version}`);
+  const Submission: unknown = source.status === 200 ? JSON.parse(source.text) : undefined;
+  const { status, text } = await askNomad("/v1/jobs", { method: "POST", body: { Job: { ...Job, Stop }, Submission } });
+  expect([status, text]).toEqual([200, expect.any(String)]);
+}
+
 export async function askConsul(
   path: string,
   options: { readonly token?: string; readonly body?: string; readonly method?: "GET" | "PUT" } = {},
@@ -257,7 +269,7 @@ export async function askApp(sql: string): Promise<string[]> {
   return output.split("\n").filter(Boolean);
 }
 
-/** Tries until it holds, with the last error when it never does. */
+/** Waits for recovery: retries until the check passes. Never put a safety assertion in it, because a retry hides a violation. */
 export async function eventually(seconds: number, check: () => Promise<void> | void): Promise<void> {
   const deadline = Date.now() + seconds * 1000;
   for (;;) {

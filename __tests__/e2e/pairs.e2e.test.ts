@@ -13,7 +13,6 @@ import { describeUnless } from "../systems/terraform/terraform";
 import {
   apiToken,
   askConsul,
-  askNomad,
   dataTestsMissing,
   environment,
   eventually,
@@ -23,7 +22,9 @@ import {
   namespace,
   nomadJson,
   onLegacy,
+  setJobStopped,
 } from "./lab-fixture";
+import { expectOneWorkerDuring } from "./worker-ticks";
 
 const { traffic, workerOwner } = kvPaths(namespace);
 const MOVES = movesFolder("lab");
@@ -96,13 +97,6 @@ async function killSwitch(to?: boolean): Promise<unknown> {
   return (await fetch(`${api}/agent/config`, { headers })).json();
 }
 
-/** Stops Nomad's worker by its job, or has it run again. */
-async function setStopped(Stop: boolean): Promise<void> {
-  const Job = await nomadJson<object>(`/v1/job/${JOBS.worker}?namespace=${namespace}`);
-  const { status, text } = await askNomad("/v1/jobs", { method: "POST", body: { Job: { ...Job, Stop } } });
-  expect([status, text]).toEqual([200, expect.any(String)]);
-}
-
 /** In its entries of the cutover's ledger that are about the worker. */
 async function guardianSaid(): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
@@ -173,12 +167,14 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     await killSwitch(false);
 
     // Nor is it silent when none runs.
-    await setStopped(true);
-    await eventually(60, async () =>
-      expect(await guardianSaid()).toContainEqual(expect.stringMatching(/^NO WORKER RUNS/)),
-    );
-    await setStopped(false);
-    await eventually(60, async () => expect(await lease()).toMatchObject({ exit: 0, verdict: "held" }));
+    await expectOneWorkerDuring(async () => {
+      await setJobStopped(JOBS.worker, true);
+      await eventually(60, async () =>
+        expect(await guardianSaid()).toContainEqual(expect.stringMatching(/^NO WORKER RUNS/)),
+      );
+      await setJobStopped(JOBS.worker, false);
+      await eventually(60, async () => expect(await lease()).toMatchObject({ exit: 0, verdict: "held" }));
+    });
 
     const stopped = await gvfx("cutover roll-back --data", (line, interrupt) => {
       if (/^2\/\d+ /.test(line)) interrupt();

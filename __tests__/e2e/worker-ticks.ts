@@ -1,0 +1,80 @@
+/** Records when each worker ran, on Nomad and on the legacy host, from the ticks that the worker's double writes. */
+import { overlapsOf } from "../../scripts/drill/analysis-intervals";
+import { DrillClock } from "../../scripts/drill/clock";
+import type { Stretch } from "../../scripts/drill/result";
+import { readTicks, stretchesOf } from "../../scripts/drill/analysis-ticks";
+import { TickReader } from "../../scripts/drill/tick-reader";
+import { TickRecord } from "../../scripts/drill/tick-record";
+import { Engine } from "../../scripts/systems/docker";
+import { labMachines } from "../../scripts/systems/lab/machines";
+import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
+
+const LEGACY_FOLDER = "/var/tmp";
+
+/** Restarts the legacy worker with ticks, which the double writes by default only under Nomad. */
+export async function enableLegacyTicks(): Promise<void> {
+  await onLegacy(
+    `echo LAB_TICK_FOLDER=${LEGACY_FOLDER} >>backend/.env`,
+    "scripts/stop-worker.sh",
+    environment.legacy.commands.startWorker,
+  );
+}
+
+export class WorkerTicks {
+  readonly clock = new DrillClock();
+  private readonly record = new TickRecord();
+  /** One for each node, so that a lost node does not block the other. */
+  private readonly readers = labMachines(environment, lab)
+    .filter(({ role }) => role === "node")
+    .map((node) => ({
+      node: node.name,
+      reader: new TickReader({
+        engine: new Engine(),
+        nodes: [node],
+        dataDir: environment.nomad.dataDir,
+        record: this.record,
+        clock: this.clock,
+      }),
+    }));
+
+  constructor() {
+    for (const { reader } of this.readers) reader.start();
+  }
+
+  /**
+   * Every period in which a worker ran, oldest first. The legacy host's have the node "legacy".
+   * @param down a node that is powered off; its ticks were streamed while it ran
+   * @throws Error when another node's ticks cannot be read
+   */
+  async read(down?: string): Promise<Stretch[]> {
+    await Promise.all(this.readers.filter(({ node }) => node !== down).map(({ reader }) => reader.caughtUp()));
+    this.record.checkReadable();
+    const files = [LEGACY_FOLDER, "-maxdepth", "1", "-name", "ticks.*.log"];
+    const { output } = await inMachine("legacy", "find", ...files, "-exec", "cat", "{}", "+");
+    const { ticks, unreadable } = readTicks(output);
+    // The running worker may be in the middle of a line.
+    expect(unreadable.slice(1)).toEqual([]);
+    return [...this.record.stretches(0, Infinity), ...stretchesOf("plain", "legacy", ticks)].sort(
+      (a, b) => a.from - b.from,
+    );
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.readers.map(({ reader }) => reader.close()));
+  }
+}
+
+/** Runs `work`, and asserts that workers ticked meanwhile and never two at once. @param down a node that it powers off */
+export async function expectOneWorkerDuring(work: () => Promise<void>, down?: string): Promise<void> {
+  const ticks = new WorkerTicks();
+  try {
+    await ticks.read();
+    const since = ticks.clock.now();
+    await work();
+    const stretches = (await ticks.read(down)).filter(({ to }) => to > since);
+    expect(stretches).not.toEqual([]);
+    expect(overlapsOf(stretches)).toEqual([]);
+  } finally {
+    await ticks.close();
+  }
+}
