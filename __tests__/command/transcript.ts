@@ -9,7 +9,10 @@ import { join } from "node:path";
 export const TRANSCRIPTS = join(__dirname, "transcripts");
 
 /** What a command says that asks Consul what else is under way, where a test has no Consul. */
-export const WITHOUT_CONSUL = [/^2> whether .* was not seen.*\n/gm, ""] as const;
+export const WITHOUT_CONSUL = [
+  /^2> (whether .* was not seen|the claims cannot be read[^]*?may be in progress).*\n/gm,
+  "",
+] as const;
 
 export interface Said {
   /** Standard output. */

@@ -20,11 +20,16 @@ const STACKS = Object.fromEntries(ORDER.map((id, at) => [id, { dependencies: ORD
 
 const home = process.cwd();
 let folder: string;
-beforeEach(() => {
+let consul: ConsulDouble;
+const withConsul = () => ({ CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url });
+const claims = () => claimsOf(doorTo(environment, withConsul(), () => ""));
+beforeEach(async () => {
+  consul = await new ConsulDouble().start();
   folder = mkdtempSync(join(tmpdir(), "gvfx-deploy-"));
   process.chdir(folder);
 });
-afterEach(() => {
+afterEach(async () => {
+  await consul.close();
   process.chdir(home);
   rmSync(folder, { recursive: true });
 });
@@ -62,13 +67,20 @@ interface World {
   readonly applying?: (stack: string, say: (line: string) => void) => Promise<void>;
   /** What Vault lacks. @default nothing */
   readonly lacked?: readonly string[];
-  /** Of the shell. @default none */
+  /** Of the shell. @default those of the Consul double */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
 async function deploy(
   args: readonly string[],
-  { plans = {}, absent = [], answer, applying = async () => undefined, lacked = [], variables = {} }: World = {},
+  {
+    plans = {},
+    absent = [],
+    answer,
+    applying = async () => undefined,
+    lacked = [],
+    variables = withConsul(),
+  }: World = {},
 ) {
   const [written, complained, did]: string[][] = [[], [], []];
   const terraform = {
@@ -128,20 +140,25 @@ test.each([["n"], [""], ["app"]])("answered with %j, nothing is deployed: exit s
 });
 
 test("while a restore in place has not ended, its jobs are not deployed", async () => {
-  const consul = await new ConsulDouble().start();
-  const variables = { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url };
-  try {
-    const restore = await claimsOf(doorTo(environment, variables, () => "")).take("restore", "restore");
-    const plans = { app: NAMESPACE, foundation: NAMESPACE };
-    expect(await deploys("during a restore", ["app", "--yes"], { plans, variables })).toEqual([]);
-    expect((await deploy(["foundation", "--yes"], { plans, variables })).did).toEqual(["apply foundation.tfplan"]);
-    await restore.release();
-    expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE }, variables })).did).toEqual([
-      "apply app.tfplan",
-    ]);
-  } finally {
-    await consul.close();
-  }
+  const restore = await claims().take("restore", "restore");
+  const plans = { app: NAMESPACE, foundation: NAMESPACE };
+  expect(await deploys("during a restore", ["app", "--yes"], { plans })).toEqual([]);
+  await restore.rest();
+  expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toEqual([]);
+  expect((await deploy(["foundation", "--yes"], { plans })).did).toEqual(["apply foundation.tfplan"]);
+  await restore.release();
+  expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toEqual(["apply app.tfplan"]);
+});
+
+test.each([0, 1])("holds a claim while it applies, and none after exit status %d", async (code) => {
+  let during: unknown;
+  const applying = async () => {
+    during = await claims().all();
+    if (code) throw new Error("apply failed");
+  };
+  expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE }, applying })).status).toBe(code);
+  expect(during).toMatchObject([{ kind: "deploy" }]);
+  expect(await claims().all()).toEqual([]);
 });
 
 test("what would lose something wants the stack's name, not a y", async () => {
@@ -244,6 +261,20 @@ describe("--plan", () => {
     const args = ["app", "--plan", await kept("text of now")];
     expect(await deploys("a given plan", args, { plans: { app: NAMESPACE } })).toEqual(["apply reviewed.tfplan"]);
     expect(existsSync("reviewed.tfplan")).toBe(true);
+  });
+
+  test.each<[string[], string | undefined, number]>([
+    [[], undefined, 1],
+    [[], "", 1],
+    [[], "y", 0],
+    [["--yes"], undefined, 0],
+  ])("unreadable claims, flags %j, answer %j: exit status %d", async (flags, answer, status) => {
+    const args = ["app", "--plan", await kept("text of now"), ...flags];
+    expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({
+      status,
+      did: status === 0 ? ["apply reviewed.tfplan"] : [],
+      complained: expect.stringContaining("claims cannot be read"),
+    });
   });
 
   test("refuses one that was made from another text, and what is no plan", async () => {

@@ -119,3 +119,58 @@ describe("downtime", () => {
     expect(await stored()).toMatchObject({ downtime });
   });
 });
+
+/** Another client's view while the process of the first claim keeps beating. */
+function besideRunning() {
+  let beat = 0;
+  const read = async () => ((kv.value = kv.value!.replace(/"beat":\d+/, `"beat":${++beat}`)), kv.read());
+  return claimsIn({ ...kv, read }, "ben@desk");
+}
+
+test.each([
+  ["cutover", "half-done"],
+  ["deploy", "stale"],
+] as const)("a %s is running while it beats, and %s once its process is killed", async (kind, state) => {
+  await claimsIn(kv).take(kind);
+  expect(await besideRunning().inspect()).toMatchObject([{ kind, state: "running" }]);
+  const before = kv.value;
+  expect(await other().inspect()).toMatchObject([{ kind, state }]);
+  expect(kv.value).toBe(before);
+});
+
+test("a command that changed nothing leaves the claims as it found them", async () => {
+  await (await other().take("restore", "restore")).abandon();
+  expect(kv.value).toBeUndefined();
+  await (await claimsIn(kv).take("restore", "restore")).rest({ deployable: ["data-plane"] });
+  const before = await other().all();
+  await (await other().take("restore", "restore")).abandon();
+  expect(await other().all()).toEqual(before);
+});
+
+describe("a deploy", () => {
+  test.each(["data-move", "cutover", "roll-back", "restore"] as const)(
+    "runs beside a %s only while it rests",
+    async (kind) => {
+      const held = await claimsIn(kv).take(kind);
+      await expect(besideRunning().takeForDeploy(["foundation"])).rejects.toThrow(Refusal);
+      await held.rest();
+      await (await other().takeForDeploy(["foundation"])).release();
+      expect(await other().all()).toMatchObject([{ kind }]);
+    },
+  );
+
+  test("starts only the jobs that a restore allows, until that restore is resumed", async () => {
+    await (await claimsIn(kv).take("restore", "restore")).rest({ deployable: ["data-plane"] });
+    await (await other().takeForDeploy(["data-plane"])).release();
+    await expect(other().takeForDeploy(["app"])).rejects.toThrow(Refusal);
+    await (await claimsIn(kv).take("restore", "restore")).rest();
+    await expect(other().takeForDeploy(["data-plane"])).rejects.toThrow(Refusal);
+  });
+
+  test("blocks other procedures, but not the way back to legacy", async () => {
+    await claimsIn(kv).takeForDeploy(["app"]);
+    for (const kind of ["restore", "cutover", "data-move", "deploy", "restart", "give-nomad"] as const)
+      await expect(besideRunning().take(kind)).rejects.toThrow(Refusal);
+    for (const kind of ["roll-back", "give-legacy"] as const) await (await besideRunning().take(kind)).release();
+  });
+});

@@ -2,17 +2,16 @@
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
-import { framed, type Refusal, type Surroundings } from "../command/frame";
+import { framed, type Surroundings } from "../command/frame";
 import { GVFX } from "../command/invocation";
 import { STATUS } from "../command/status";
-import { claimsOf } from "../procedure/claimed";
-import type { Door } from "../systems/door";
+import { askAtTerminal } from "../command/terminal";
 import { synthesized } from "../systems/terraform/synthesized";
 import { Terraform } from "../systems/terraform/terraform";
+import { refuseDuringRestore, underDeployClaim } from "./claim";
 import { lackedSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { stacksNamed } from "./stack-names";
-import { askAtTerminal } from "./terminal";
 
 export interface DeploySurroundings
   extends Surroundings, Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets">> {
@@ -30,7 +29,8 @@ interface Flags {
 
 const HELP = `
 Needs Terraform and the credentials that gvfx preview lists. Without NOMAD_TOKEN, gvfx reads the right token from foundation's state, if that is a local file.
-Ctrl-C lets the running step finish, and starts no other.
+Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims cannot be read, it needs confirmation or --yes, also with --plan.
+Ctrl-C or a closed terminal stops Terraform in order. A running provisioner is stopped, and the next deploy runs it again.
 Exit status: 0 when all stacks are up to date, 1 when one was not deployed, 130 after Ctrl-C.`;
 
 export function deployCommand(environment: () => Environment, surroundings: DeploySurroundings = {}): Command {
@@ -41,15 +41,19 @@ export function deployCommand(environment: () => Environment, surroundings: Depl
       "deploy stacks: plan each one, describe the changes, ask for confirmation, apply exactly that plan, and wait until it is healthy",
     )
     .argument("[stack...]", `of ${STACK_IDS.join(", ")}; all of them, in this order, when none is named`)
-    .option("-y, --yes", "do not ask for confirmation", false)
+    .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
     .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without a question")
     .option("--alone", "deploy even if an earlier stack has changes of its own", false)
     .addHelpText("after", HELP)
     .action(
       framed(environment, surroundings, { interrupt: { heard: () => HEARD } })(
-        async ({ env, door, write, signal }, names: readonly string[], { yes, plan: reviewed, alone }: Flags) => {
+        async (
+          { env, door, write, complain, signal },
+          names: readonly string[],
+          { yes, plan: reviewed, alone }: Flags,
+        ) => {
           const stacks = stacksNamed(names);
-          if (stacks.some((stack) => stack === "data-plane" || stack === "app")) await notDuringRestore(door);
+          await refuseDuringRestore(door, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
               `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX} deploy <stack> --plan ${reviewed}`,
@@ -65,6 +69,7 @@ export function deployCommand(environment: () => Environment, surroundings: Depl
             ...surroundings,
             terraform: terraform(env),
             ask: silent ? undefined : ask,
+            underClaim: underDeployClaim({ door, complain, signal, yes, ask }),
             reviewed,
             alone,
             write,
@@ -76,15 +81,5 @@ export function deployCommand(environment: () => Environment, surroundings: Depl
     );
 }
 
-/** During a restore, a deploy would start jobs on half-restored volumes. Without Consul no restore can run. */
-async function notDuringRestore(door: Door): Promise<void> {
-  const seen = async (): Promise<Refusal | undefined> => {
-    const claims = claimsOf(door);
-    const restore = (await claims.all()).find(({ kind }) => kind === "restore");
-    return restore && claims.refusal(restore);
-  };
-  const refusal = await seen().catch(() => undefined);
-  if (refusal) throw refusal;
-}
-
-const HEARD = "interrupted: the running step finishes, and no other is started";
+const HEARD =
+  "interrupted: Terraform starts nothing new, stops a running provisioner, writes its state and releases its lock. Deploy again to resume";

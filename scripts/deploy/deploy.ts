@@ -4,6 +4,7 @@ import { readPlan } from "./diff/plan";
 import { planFile, withPlans } from "./diff/planned";
 import { deployersNomad } from "../systems/terraform/nomad";
 import type { AnyStackId, Terraform } from "../systems/terraform/terraform";
+import type { UnderClaim } from "./claim";
 import { followDeployments } from "./follow";
 
 export interface DeployOptions {
@@ -12,6 +13,8 @@ export interface DeployOptions {
   readonly reviewed?: string;
   /** Is shown the plan, as `terraform show -json` has it. @returns whether to go on. @default always */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
+  /** @default no claim: `lab up` creates Consul itself, and applies stacks in parallel */
+  readonly underClaim?: UnderClaim;
   readonly say: (line: string) => void;
   /** Aborted, Terraform ends what it has begun and begins nothing more. @default an interrupt at the terminal does that */
   readonly signal?: AbortSignal;
@@ -35,7 +38,13 @@ async function applied(
   stack: AnyStackId,
   plan: unknown,
   file: string,
-  { terraform, confirm = async () => true, say, signal }: DeployOptions,
+  {
+    terraform,
+    confirm = async () => true,
+    underClaim = (_, apply) => apply(() => undefined),
+    say,
+    signal,
+  }: DeployOptions,
 ): Promise<Deployed> {
   if (!(await confirm(plan))) return "declined";
   const jobs = jobsOf(stack, plan);
@@ -46,12 +55,22 @@ async function applied(
     ended ||= line === "Outputs:";
     if (!ended && tells(line, nomad !== undefined)) say(line);
   };
-  const following = nomad && followDeployments(nomad, jobs, Date.now(), say);
-  try {
-    await terraform.applyPlan(stack, file, { onLine, signal });
-  } finally {
-    following?.stop();
-  }
+  await underClaim(stack, async (track) => {
+    // Taking the claim can take seconds.
+    if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
+    const following = nomad && followDeployments(nomad, jobs, Date.now(), say);
+    try {
+      await terraform.applyPlan(stack, file, {
+        signal,
+        onLine(line) {
+          track(line);
+          onLine(line);
+        },
+      });
+    } finally {
+      following?.stop();
+    }
+  });
   return "deployed";
 }
 

@@ -15,6 +15,7 @@ import { RunFailed } from "../systems/run";
 import { listed } from "./preview/words";
 import type { Synthesized } from "../systems/terraform/synthesized";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
+import type { UnderClaim } from "./claim";
 import { lookAtDependencies } from "./dependencies";
 import { deployStack, jobsOf } from "./deploy";
 import { isFirstDeploy, stepsAfterFirst } from "./next";
@@ -28,6 +29,7 @@ export interface DeployStacksOptions {
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
   /** @default no question is asked */
   readonly ask?: (question: string) => Promise<string>;
+  readonly underClaim?: UnderClaim;
   /** Saved plan of the one stack, which an operator has reviewed. */
   readonly reviewed?: string;
   /** Deploy even if an earlier stack has changes of its own. */
@@ -66,7 +68,7 @@ async function deployOne(
   stack: StackId,
   made: Synthesized,
   ids: readonly StackId[],
-  { terraform, lackedSecrets, ask, reviewed, alone, write, signal }: DeployStacksOptions,
+  { terraform, lackedSecrets, ask, underClaim, reviewed, alone, write, signal }: DeployStacksOptions,
 ): Promise<boolean> {
   const gvfx = gvfxFor(env.name);
   const before = made.stacks[stack].dependencies.filter(
@@ -104,6 +106,7 @@ async function deployOne(
       terraform,
       reviewed,
       confirm,
+      underClaim,
       say: (line) => write(`[${seconds().padStart(4)} s] ${line}`),
       signal,
     });

@@ -29,6 +29,7 @@ export type Kind =
   | "import"
   | "backfill"
   | "restart"
+  | "deploy"
   | "drill";
 
 const PROCEDURES: Readonly<Record<Kind, Procedure>> = {
@@ -41,14 +42,17 @@ const PROCEDURES: Readonly<Record<Kind, Procedure>> = {
     besideResting: ["cutover", "roll-back"],
   },
   cutover: { what: "a cutover", goOn: "cutover run", giveUp: "cutover roll-back" },
-  "roll-back": { what: "a cutover's roll-back", goOn: "cutover roll-back" },
+  // The two ways back to legacy must not wait for a deploy that hangs.
+  "roll-back": { what: "a cutover's roll-back", goOn: "cutover roll-back", beside: ["deploy"] },
   "give-nomad": { what: "a hand-over of the worker to Nomad" },
   // Before a data move can be taken back, legacy must own the worker.
-  "give-legacy": { what: "a hand-over of the worker to legacy", beside: ["data-move"] },
+  "give-legacy": { what: "a hand-over of the worker to legacy", beside: ["data-move", "deploy"] },
   import: { what: "an import into a running Convex" },
   // The two below mend what a gate of a cutover found.
-  backfill: { what: "a backfill", beside: ["cutover"] },
+  backfill: { what: "a backfill", beside: ["cutover", "deploy"] },
   restart: { what: "a restart of jobs with new secrets", besideResting: ["data-move", "cutover", "roll-back"] },
+  // A deploy may be what fixes a stuck procedure. See `blocksDeploy` for the limit beside a restore.
+  deploy: { what: "a deploy", beside: ["backfill"], besideResting: ["data-move", "restore", "cutover", "roll-back"] },
   drill: { what: "a drill" },
 };
 
@@ -66,8 +70,18 @@ const claimSchema = z.object({
   beat: z.number().nullable(),
   /** A planned stop. The guardian neither pages for it nor revives jobs until that ISO time, as long as `beat` changes. */
   downtime: z.object({ step: z.string(), until: z.string() }).optional(),
+  /** Stacks that a resting restore allows to be deployed, because its volumes are consistent. */
+  deployable: z.array(z.string()).readonly().optional(),
 });
 export type Claim = z.infer<typeof claimSchema>;
+
+export interface ClaimStatus extends Claim {
+  /** Without a process, resumable work is "half-done" and blocks others; any other claim is "stale". */
+  readonly state: "running" | "half-done" | "stale";
+  /** Commands that end resumable work. */
+  readonly resume?: string;
+  readonly revert?: string;
+}
 
 const BEAT_EVERY = Duration.seconds(4);
 /** Three beats, and a slow answer. */
@@ -94,8 +108,10 @@ export interface Held {
   readonly lost: AbortSignal;
   /** The work is done, or was never begun. */
   release(): Promise<void>;
+  /** This process changed nothing: puts back, resting, the claim that it took over; releases if there was none. */
+  abandon(): Promise<void>;
   /** The work is half done, and its process ends. */
-  rest(): Promise<void>;
+  rest(options?: Pick<Claim, "deployable">): Promise<void>;
   /**
    * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `rest` clears it.
    * Like `endDowntime`, it does not fail while Consul is unreachable: every beat repeats the write.
@@ -121,16 +137,41 @@ export class Claims {
     return other && !written.some(({ id }) => id === other.id) ? [...written, other] : written;
   }
 
+  /** Every claim with its state. Read-only; waits up to 13 s for a beat, so it does not depend on other machines' clocks. */
+  async inspect(): Promise<readonly ClaimStatus[]> {
+    const { gvfx } = this.options;
+    const isAtWork = this.watchBeats();
+    for (;;) {
+      const claims = await this.all();
+      const running = claims.map(isAtWork);
+      if (!running.includes(undefined))
+        return claims.map((claim, at) => {
+          const { goOn, giveUp } = PROCEDURES[claim.kind];
+          const state = running[at] ? "running" : goOn ? "half-done" : "stale";
+          return { ...claim, state, resume: goOn && resumeCommand(claim, gvfx), revert: giveUp && `${gvfx} ${giveUp}` };
+        });
+      await this.clock.wait(LOOK_EVERY.milliseconds);
+    }
+  }
+
   /**
    * @param id of work that can be continued: a command with the same id takes it over
    * @param locked whether the work's own lock shows that no other process is at it. @default true
    * @throws Refusal that says what is in the way, whose it is, and what ends it
    */
-  async take(kind: Kind, id: string = randomUUID(), locked = true): Promise<Held> {
-    const { by, say } = this.options;
+  take(kind: Kind, id: string = randomUUID(), locked = true): Promise<Held> {
+    return this.acquire(kind, id, locked, []);
+  }
+
+  /** @throws Refusal like `take` */
+  takeForDeploy(stacks: readonly string[]): Promise<Held> {
+    return this.acquire("deploy", randomUUID(), true, stacks);
+  }
+
+  /** @returns a function that tells from repeated reads whether a claim's process runs; undefined: not known yet */
+  private watchBeats(): (claim: Claim) => boolean | undefined {
     const watched = new Map<string, { readonly beat: number; readonly from: number }>();
-    /** Undefined: not known yet. */
-    const isAtWork = ({ run, beat }: Claim): boolean | undefined => {
+    return ({ run, beat }) => {
       if (beat === null) return false;
       const now = this.clock.now().getTime();
       const first = watched.get(run) ?? { beat, from: now };
@@ -138,6 +179,11 @@ export class Claims {
       if (first.beat !== beat) return true;
       return now - first.from >= RESTS_AFTER.milliseconds ? false : undefined;
     };
+  }
+
+  private async acquire(kind: Kind, id: string, locked: boolean, stacks: readonly string[]): Promise<Held> {
+    const { by, say } = this.options;
+    const isAtWork = this.watchBeats();
     const own = { kind, id, by, run: randomUUID(), beat: 0 };
     let told = false;
     for (;;) {
@@ -152,22 +198,29 @@ export class Claims {
       }
       for (const claim of found) {
         const { beside = [], besideResting = [] } = PROCEDURES[kind];
+        if (blocksDeploy(claim, stacks)) throw this.refusal(claim);
         if (beside.includes(claim.kind)) continue;
         const lasts = PROCEDURES[claim.kind].goOn !== undefined;
         if (lasts && !besideResting.includes(claim.kind)) throw this.refusal(claim);
         const atWork = isAtWork(claim);
+        if (atWork && lasts)
+          throw new Refusal(
+            `${textClaim(claim)} is running, and ${PROCEDURES[kind].what} would disturb it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
+          );
         if (atWork) throw this.refusal(claim);
         if (atWork === undefined) unsure.push(claim);
         else if (!lasts) dead.add(claim.run);
       }
       if (unsure.length === 0) {
+        let previous: Claim | undefined;
         const taken = await this.change((claims) => {
           // Another client wrote between the two looks.
           if (claims.some((claim) => claim.id !== id && !found.some(({ run }) => run === claim.run))) return undefined;
+          previous = claims.find((claim) => claim.id === id && claim.run !== own.run) ?? previous;
           const since = claims.find((claim) => claim.id === id)?.since ?? this.clock.now().toISOString();
           return [...claims.filter((claim) => claim.id !== id && !dead.has(claim.run)), { ...own, since }];
         });
-        if (taken) return this.held(own.run, PROCEDURES[kind].goOn !== undefined);
+        if (taken) return this.held(own.run, PROCEDURES[kind].goOn !== undefined, previous);
         continue;
       }
       if (!told) say?.(`${textClaim(unsure[0])} was seen: looking whether it is still at work`);
@@ -192,7 +245,7 @@ export class Claims {
     return new Refusal(
       [
         `${textClaim(claim)} has not ended, and both at once could make two workers or lose data. Nothing was done.`,
-        `  go on with it${there}: ${gvfx} ${goOn}`,
+        `  go on with it${there}: ${resumeCommand(claim, gvfx)}`,
         ...(giveUp ? [`  or take it back${there}: ${gvfx} ${giveUp}`] : []),
         ...(claim.kind === "data-move"
           ? [
@@ -204,7 +257,7 @@ export class Claims {
   }
 
   /** @param lasts no other client can take the claim, so it is not lost while Consul does not answer */
-  private held(run: string, lasts: boolean): Held {
+  private held(run: string, lasts: boolean, previous: Claim | undefined): Held {
     const lost = new AbortController();
     let beatAt = this.clock.now().getTime();
     let beat = 0;
@@ -242,10 +295,15 @@ export class Claims {
         await stop();
         await this.change((claims) => claims.filter((claim) => claim.run !== run));
       },
-      rest: async () => {
+      abandon: async () => {
+        await stop();
+        const restored = previous ? [{ ...previous, beat: null, downtime: undefined }] : [];
+        await this.change((claims) => claims.flatMap((claim) => (claim.run === run ? restored : [claim])));
+      },
+      rest: async (options) => {
         await stop();
         // Other clients see it after three missed beats anyway.
-        await this.change(mine({ beat: null, downtime: undefined })).catch(() => undefined);
+        await this.change(mine({ beat: null, downtime: undefined, ...options })).catch(() => undefined);
       },
       beginDowntime: (step, atMost) => {
         downtime = { step, until: new Date(this.clock.now().getTime() + atMost.milliseconds).toISOString() };
@@ -279,11 +337,24 @@ export class Claims {
   }
 }
 
+/** During a restore, these stacks would start jobs on half-restored volumes, or resume trading on unreconciled data. */
+export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly string[]): boolean {
+  return (
+    kind === "restore" && stacks.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
+  );
+}
+
 /** Half-done work, each with the command that continues it; work that ends with its process is left out. @param but ids that are left out too */
 export function unended(claims: readonly Claim[], gvfx: string, but: readonly string[] = []): string[] {
   return claims
     .filter(({ id, kind }) => PROCEDURES[kind].goOn !== undefined && !but.includes(id))
-    .map((claim) => `${textClaim(claim)} has not ended; go on with it: ${gvfx} ${PROCEDURES[claim.kind].goOn}`);
+    .map((claim) => `${textClaim(claim)} has not ended; go on with it: ${resumeCommand(claim, gvfx)}`);
+}
+
+function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {
+  // After a restore to another node, the registered jobs still name the lost one.
+  const deploy = deployable?.includes("data-plane") ? `${gvfx} deploy data-plane --alone, then ` : "";
+  return `${deploy}${gvfx} ${PROCEDURES[kind].goOn}`;
 }
 
 export function textClaim({ kind, by, since }: Claim): string {

@@ -104,7 +104,7 @@ export async function giveWorker(sources: LeaseSources, to: Side, options: GiveO
     return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
   const claim = side === to ? undefined : await options.claim?.();
   try {
-    return await handOver(sources, to, options, before, owner);
+    return await handOver(sources, to, options, before, owner, claim);
   } finally {
     await claim?.release();
   }
@@ -116,6 +116,7 @@ async function handOver(
   options: GiveOptions,
   before: LeaseSeen,
   owner: OwnerKey,
+  claim: Held | undefined,
 ): Promise<GiveResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
   const began = now();
@@ -124,6 +125,8 @@ async function handOver(
   else {
     const workers = to === "nomad" ? await unleasedNow(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
+    // Not `options.timeout`: waiting longer for the new side must not delay the page.
+    await claim?.beginDowntime(`hand the worker over to ${to}`, GIVE_TIMEOUT);
     const changed = await change(sources, to, owner);
     if (changed !== true) return changed;
     say(`${sources.keys.owner}: ${owner.value} -> ${to}`);

@@ -103,7 +103,8 @@ async function gvfx(words: string, surroundings: BackfillSurroundings = {}): Pro
     .find((one) => one.name() === name)!
     .exitOverride()
     .configureOutput({ writeErr: () => undefined });
-  await parsed(command, args, (text) => void complaints.push(text));
+  // There is no Consul here for the claim.
+  await parsed(command, name === "backfill" ? [...args, "--yes"] : args, (text) => void complaints.push(text));
   return output.at(-1) ?? "";
 }
 

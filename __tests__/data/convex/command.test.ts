@@ -14,6 +14,9 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { unzip, withLines } from "../snapshot/zip-files";
 import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
 import { environment as production } from "../../jobs/worked-example";
+import { useConsulDouble } from "../../procedure/consul-variables";
+
+const withConsul = useConsulDouble();
 
 let fake: ConvexFake;
 let folder: string;
@@ -42,7 +45,7 @@ async function data(
     store: async (kept: string) => void stored.push(kept),
   });
   for (const command of convexCommands(() => production, {
-    variables: {},
+    variables: withConsul(),
     access,
     keys,
     progress: silentProgress,

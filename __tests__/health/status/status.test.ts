@@ -9,6 +9,10 @@ import type { Age, End, JobSeen, PlatformSeen } from "../../../scripts/health/st
 import { assembled, type PlatformStatus } from "../../../scripts/health/status/status";
 import { leaseCommands } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
+import type { LeaseSeen } from "../../../scripts/worker/look";
+import { readClaims } from "../../../scripts/health/status/claims";
+import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
+import { Operator } from "../../worker/operator";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
@@ -16,6 +20,20 @@ import { environment } from "../../jobs/worked-example";
 const NOW = new Date("2026-12-22T03:00:00Z");
 const help = helpOf(environment);
 const before = (duration: Duration): Date => new Date(NOW.getTime() - duration.milliseconds);
+
+const leaseWith = (change: Partial<LeaseSeen>): PlatformSeen["lease"] => ({
+  value: assessLease(
+    {
+      names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
+      owner: { value: "legacy", index: 1, untouched: true },
+      lease: { session: undefined, who: undefined, index: 1 },
+      session: undefined,
+      workers: [],
+      ...change,
+    },
+    leaseCommands(environment),
+  ),
+});
 
 const platform: PlatformSeen = {
   nomad: {
@@ -28,18 +46,7 @@ const platform: PlatformSeen = {
   consul: { value: { leader: "100.64.0.21:8300", servers: undefined, failingAllocations: new Set() } },
   vault: { value: { initialized: true, sealed: false } },
   gateways: [{ node: "server-1", problem: undefined }],
-  lease: {
-    value: assessLease(
-      {
-        names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
-        owner: { value: "legacy", index: 1, untouched: true },
-        lease: { session: undefined, who: undefined, index: 1 },
-        session: undefined,
-        workers: [],
-      },
-      leaseCommands(environment),
-    ),
-  },
+  lease: leaseWith({ unleased: ["process 12"] }),
   expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
 };
 const backup: Age = {
@@ -62,6 +69,7 @@ const status = (
     backup: { value: [backup] },
     feeds: { value: [] },
     ends: { value: [certificate] },
+    claims: { value: [] },
     ...moments,
   });
 
@@ -195,6 +203,63 @@ describe("the command", () => {
     expectTranscript("status", [], await run(sealed), [], "sealed");
     const part = status({ lease: { error: "CONSUL_HTTP_TOKEN is not set", unasked: true } });
     expectTranscript("status", [], await run(part), [], "something was not asked");
+  });
+
+  const unreachable = { problem: "connection refused" };
+  const held = { session: "s1", who: undefined, index: 2 };
+  const nomadOwns = { value: "nomad", index: 1, untouched: false };
+  test.each<[string, number, PlatformStatus]>([
+    ["no legacy worker runs", 1, status({ lease: leaseWith({ unleased: [] }) })],
+    ["no Nomad worker runs", 1, status({ lease: leaseWith({ owner: nomadOwns, unleased: [] }) })],
+    ["no worker was observed", 3, status({ lease: leaseWith({ unleased: unreachable }) })],
+    ["a second worker is not ruled out", 3, status({ lease: leaseWith({ lease: held, unleased: unreachable }) })],
+    [
+      "the lease holder does not answer",
+      3,
+      status({ lease: leaseWith({ owner: nomadOwns, lease: held, workers: unreachable, unleased: [] }) }),
+    ],
+    ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
+    ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
+  ])("%s: exit status %d", async (_, code, found) => {
+    expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("All is well") });
+  });
+
+  test("reads claims from a Consul double: half-done or unreadable ones are never healthy", async () => {
+    const operator = await new Operator().start();
+    const read = async (variables = operator.variables) =>
+      status({}, await readClaims(doorTo(operator.env, variables, () => "ca")));
+    try {
+      expect((await run(await read())).status).toBe(0);
+      expect((await run(await read({}))).status).toBe(3);
+      operator.consul.put(KEY, "{");
+      expect((await run(await read())).status).toBe(1);
+      const kv = new MemoryKv();
+      await (await claimsIn(kv).take("restore", "restore")).rest();
+      operator.consul.put(KEY, kv.value!);
+      const { written, status: code } = await run(await read(), "--json");
+      expect(code).toBe(1);
+      expect(JSON.parse(written)).toMatchObject({ claims: { value: [{ kind: "restore", state: "half-done" }] } });
+      expectTranscript("status", [], await run(await read()), [], "a half-done restore");
+    } finally {
+      await operator.stop();
+    }
+  });
+
+  test("shows a running claim and its downtime, which is no problem", async () => {
+    const downtime = { step: "deploy gvfx-worker", until: "2026-12-22T03:02:00.000Z" };
+    const claim = {
+      kind: "deploy",
+      id: "d",
+      by: "a@b",
+      since: NOW.toISOString(),
+      run: "r",
+      beat: 3,
+      downtime,
+    } as const;
+    expect(await run(status({}, { claims: { value: [{ ...claim, state: "running" }] } }))).toEqual({
+      status: 0,
+      written: expect.stringMatching(/a@b.*running.*gvfx-worker.*03:02:00/),
+    });
   });
 
   test("tells what happened, instead of how it is", async () => {

@@ -5,6 +5,9 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 import { DeployerDouble, FileDouble, NomadDouble } from "./doubles";
+import { useConsulDouble } from "../../procedure/consul-variables";
+
+const withConsul = useConsulDouble();
 
 let file: FileDouble;
 let nomad: NomadDouble;
@@ -22,7 +25,7 @@ async function rotate(...args: readonly string[]): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
   const complain = (line: string): void => void complained.push(line);
   const command = rotateCommand(() => environment, {
-    variables: {},
+    variables: withConsul(),
     complain,
     write: (text) => void written.push(text),
     deployer: () => deployer,

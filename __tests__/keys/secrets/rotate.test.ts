@@ -8,6 +8,9 @@ import { secretsCommand, type SecretsSurroundings } from "../../../scripts/keys/
 import { ROTATABLE, type Restarter, type RunningCopy } from "../../../scripts/keys/secrets/rotate";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
+import { useConsulDouble } from "../../procedure/consul-variables";
+
+const withConsul = useConsulDouble();
 
 /** A cluster in which a copy that is stopped is placed anew, and is well a while later. */
 class JobsDouble implements Restarter {
@@ -91,7 +94,7 @@ async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroun
   try {
     await parsed(
       secretsCommand(() => environment, {
-        variables: {},
+        variables: withConsul(),
         write: (text) => written.push(text),
         complain,
         vault: () => vault,

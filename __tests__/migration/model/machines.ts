@@ -24,6 +24,7 @@ import type { Process, Processes } from "./processes";
 
 const NO_CLAIM: Held = {
   lost: new AbortController().signal,
+  abandon: async () => undefined,
   release: async () => undefined,
   rest: async () => undefined,
   beginDowntime: async () => undefined,

@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { framed, type Surroundings, type Task } from "../../command/frame";
 import { duration, whole } from "../../command/options";
 import { STATUS } from "../../command/status";
-import { claimed } from "../../procedure/claimed";
+import { claimed, yesOption } from "../../procedure/claimed";
 import type { Door } from "../../systems/door";
 import { SIDES, type Side } from "../../worker/sources";
 import { explain } from "../convex/explain";
@@ -52,6 +52,7 @@ interface BackfillFlags extends Selection {
   readonly maxBatches: number;
   readonly maxCalls: number;
   readonly fresh: boolean;
+  readonly yes: boolean;
 }
 
 export function backfillCommands(environment: () => Environment, surroundings: BackfillSurroundings = {}): Command[] {
@@ -96,12 +97,13 @@ export function backfillCommands(environment: () => Environment, surroundings: B
         .default(DEFAULT_MAX_CALLS),
     )
     .option("--fresh", "begin anew, instead of going on with a backfill that did not end", false)
+    .addOption(yesOption())
     .addHelpText("after", BACKFILL_HELP)
     .action(
       run(
         async (task, options: BackfillFlags) => {
           const { env, door, json, write, answer, progress, signal } = task;
-          const { side, maxBatches, maxCalls, fresh } = options;
+          const { side, maxBatches, maxCalls, fresh, yes } = options;
           const pairs = selectPairs(env.markets, options);
           const opened = await access(door, side, signal);
           const api = await opened.api();
@@ -125,7 +127,7 @@ export function backfillCommands(environment: () => Environment, surroundings: B
               say,
               clock,
             };
-            const results = await claimed(task, "backfill", (ended) =>
+            const results = await claimed({ ...task, yes }, "backfill", (ended) =>
               backfill(
                 { api, data: opened.data, journal },
                 { ...settings, signal: ended, wait: (time) => wait(time, ended) },

@@ -4,7 +4,7 @@ import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { framed, Refusal, type Surroundings, type Task } from "../../command/frame";
 import { STATUS } from "../../command/status";
-import { claimed } from "../../procedure/claimed";
+import { claimed, yesOption } from "../../procedure/claimed";
 import type { Door } from "../../systems/door";
 import { SIDES, type Side } from "../../worker/sources";
 import { validateSnapshot } from "../snapshot/validate";
@@ -43,6 +43,7 @@ interface ImportFlags {
   readonly acceptMixedNumbers: boolean;
   readonly leaveRuns: boolean;
   readonly byCli: boolean;
+  readonly yes: boolean;
 }
 
 export function convexCommands(
@@ -117,6 +118,7 @@ export function convexCommands(
       false,
     )
     .option("--by-cli", "upload with the real convex CLI, which cannot resume an interrupted upload", false)
+    .addOption(yesOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
@@ -127,7 +129,7 @@ export function convexCommands(
     .action(
       run(async (task, file: string, options: ImportFlags) => {
         const { env, door, progress, signal, say, answer } = task;
-        const { to } = options;
+        const { to, yes } = options;
         const report = await validateSnapshot(file, {
           progress,
           signal,
@@ -153,7 +155,7 @@ export function convexCommands(
             );
         };
         const recordFolder = dataFolder(env, "imports");
-        const { imported, runs } = await claimed(task, "import", async (ended) => ({
+        const { imported, runs } = await claimed({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
             ? await importByCli(instance, cli, file, { mayReplace, progress })
             : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, say }),
@@ -173,15 +175,16 @@ export function convexCommands(
       "fail the ingestion runs that are marked as running; only while no worker writes to that Convex, or the worker's own run fails too",
     )
     .addOption(side("--on <side>", "whose Convex"))
+    .addOption(yesOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
       `${CREDENTIALS}\n\nExit status: 0 when none is left, 1 when some could not be closed, 2 when it could not be done.`,
     )
     .action(
-      run(async (task, { on }: { readonly on: Side }) => {
+      run(async (task, { on, yes }: { readonly on: Side; readonly yes: boolean }) => {
         const { instance } = await openSide(task.door, on, convexOf(task));
-        const runs = await claimed(task, "import", () => closeRunningRuns(instance));
+        const runs = await claimed({ ...task, yes }, "import", () => closeRunningRuns(instance));
         task.answer({ environment: task.env.name, side: on, ...runs }, () => textRuns(runs));
         return runs.withoutId.length > 0 ? STATUS.notWell : STATUS.well;
       }),

@@ -12,6 +12,7 @@ import { nomadPast, type NomadPast } from "../../systems/nomad/past";
 import { happenings } from "../history/happenings";
 import { historyText } from "../history/text";
 import { told } from "../history/told";
+import { claimsText } from "./claims";
 import { platformStatus, type PlatformStatus } from "./status";
 import { alarmText, clusterText, jobsText, momentsText, verdictText } from "./text";
 
@@ -36,7 +37,7 @@ export function statusCommand(environment: () => Environment, surroundings: Stat
   const { told: alsoTold = told } = surroundings;
   return new Command("status")
     .description(
-      "whether all is well: quorum, jobs, the one worker, feeds, backup, certificates; and what helps if not",
+      "whether all is well: quorum, jobs, the one worker, claims, feeds, backup, certificates; and what helps if not",
     )
     .option("--watch", "go on looking until Ctrl-C", false)
     .addOption(
@@ -48,8 +49,9 @@ export function statusCommand(environment: () => Environment, surroundings: Stat
     .addHelpText(
       "after",
       `
-Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs and the newest backup, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease, VAULT_TOKEN the feeds' ages; the lab needs none of them.
-Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when what could be asked is well and a credential for the rest is missing.`,
+Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs and the newest backup, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, VAULT_TOKEN the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
+Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
+Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when no problem was found but something could not be checked.`,
     )
     .action(
       framed(environment, surroundings, { interrupt: {} })(
@@ -94,10 +96,13 @@ export function statusText(status: PlatformStatus): string {
     `${environment}, ${at.toISOString().slice(0, 19).replace("T", " ")} UTC`,
     "",
     ...clusterText(status, vaultName),
+    ...claimsText(status.claims),
     ...jobsText(jobs),
     ...momentsText(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not asked", ...unasked.map((why) => `  ${why}`)]),
     "",
-    ...(problems.length === 0 && unasked.length > 0 ? ["What was asked is well."] : verdictText(problems)),
+    ...(problems.length === 0 && unasked.length > 0
+      ? ["Inconclusive: no problem was found, but not everything could be checked."]
+      : verdictText(problems)),
   ].join("\n");
 }

@@ -52,18 +52,20 @@ export async function certificateEnds(
   const gvfx = gvfxFor(env.name);
   const { fallback } = env.lease;
   const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
-  // One that cannot be reached is told as Nomad's trouble, and its certificate is looked at the next time.
+  // The caller reports those that are missing from the result.
   const certificates = await Promise.allSettled(servers.map(({ url }) => certificateEnd(url)));
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
-        ? [ending(`Nomad's certificate on ${servers[n].node}`, end.value, `${gvfx} rotate certificates`)]
+        ? [ending(certificateName(servers[n].node), end.value, `${gvfx} rotate certificates`)]
         : [],
     ),
     ...authorityEnd("the authority of Nomad's certificates", authority ?? "", `${gvfx} rotate authority`),
     ...authorityEnd("the authority of Consul's certificates", consul, "docs/rotation.md"),
   ];
 }
+
+export const certificateName = (node: string): string => `Nomad's certificate on ${node}`;
 
 const ending = (what: string, at: Date, help: string): End => ({ what, at, renewWithin: MIN_AUTHORITY_LIFE, help });
 

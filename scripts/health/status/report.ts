@@ -295,6 +295,18 @@ function leaseProblems({ consul, lease }: PlatformSeen, help: Help): Problem[] {
   ];
 }
 
+/** Gaps in the evidence that exactly one worker runs. */
+export function uncheckedWorkers({ lease }: Pick<PlatformSeen, "lease">): string[] {
+  if ("error" in lease) return [];
+  const { verdict, holder, runs, seen } = lease.value;
+  const { unleased = { problem: "it was not queried" } } = seen;
+  const risk = holder ? "a second worker may be running" : "no worker is known to run";
+  return [
+    ...("problem" in unleased ? [`the legacy host could not be checked (${unleased.problem}), so ${risk}`] : []),
+    ...(verdict === "held" && holder?.side === "nomad" && !holder.worker ? [runs] : []),
+  ];
+}
+
 /** Something that gets older: a feed's newest row, the newest backup. */
 export interface Age {
   readonly what: string;

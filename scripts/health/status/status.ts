@@ -4,13 +4,15 @@ import { authorityOf } from "../../../environments/files";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { atHand, type Door, type Help } from "../../systems/door";
 import { helpOf } from "../../systems/doors";
+import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
 import { lookAtPlatform, seen } from "./look";
-import { backupAge, certificateEnds, feedAges } from "./moments";
+import { backupAge, certificateEnds, certificateName, feedAges } from "./moments";
 import {
   ageProblems,
   endProblems,
   jobsOf,
   platformProblems,
+  uncheckedWorkers,
   type Age,
   type End,
   type JobStatus,
@@ -26,8 +28,9 @@ export interface PlatformStatus extends PlatformSeen {
   readonly jobs: readonly JobStatus[];
   readonly ages: readonly Age[];
   readonly ends: readonly End[];
+  readonly claims: ClaimsSeen["claims"];
   readonly problems: readonly Problem[];
-  /** Why some of it was not asked: the credential that is missing. */
+  /** What could not be checked, and why. */
   readonly unasked: readonly string[];
   readonly vaultName: string;
 }
@@ -37,13 +40,14 @@ export async function platformStatus(door: Door): Promise<PlatformStatus> {
   const { env } = door;
   const help = helpOf(env);
   const sources = platformSources(door);
-  const [platform, backup, ends] = await Promise.all([
+  const [platform, backup, ends, claims] = await Promise.all([
     lookAtPlatform(sources),
     seen(async () => [await backupAge(env, sources.nomad(), help)]),
     seen(() => certificateEnds(env, nomadServers(door), authority(door))),
+    readClaims(door),
   ]);
   const feeds = await seen(() => feedsOf(door, platform, help));
-  return assembled(env.name, platform, help, new Date(), { backup, feeds, ends });
+  return assembled(env.name, platform, help, new Date(), { backup, feeds, ends, ...claims });
 }
 
 /** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
@@ -64,7 +68,7 @@ function nomadServers({ env, urls }: Door): { readonly node: string; readonly ur
 const authority = (door: Door): string | undefined =>
   authorityOf(door.env) ?? atHand(() => door.nomad("reader"))?.transport?.ca;
 
-interface Moments {
+interface Moments extends ClaimsSeen {
   readonly backup: Seen<readonly Age[]>;
   readonly feeds: Seen<readonly Age[]>;
   readonly ends: Seen<readonly End[]>;
@@ -76,7 +80,7 @@ export function assembled(
   platform: PlatformSeen,
   help: Help,
   at: Date,
-  { backup, feeds, ends }: Moments,
+  { backup, feeds, ends, claims, ledgerError }: Moments,
 ): PlatformStatus {
   const jobs = jobsOf(platform);
   const known = <T>(of: Seen<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
@@ -85,7 +89,25 @@ export function assembled(
     "error" in of && !of.unasked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
   // What Nomad does not answer is said once.
   const nomadAnswers = "value" in platform.nomad;
-  const parts: readonly Seen<unknown>[] = [platform.nomad, platform.consul, platform.vault, platform.lease, feeds];
+  const parts: readonly Seen<unknown>[] = [
+    platform.nomad,
+    platform.consul,
+    platform.vault,
+    platform.lease,
+    feeds,
+    backup,
+    ends,
+    claims,
+  ];
+  const unreadCertificates = platform.expected.nodes
+    .map(certificateName)
+    .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
+  const unasked = [
+    ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
+    ...uncheckedWorkers(platform),
+    ...unreadCertificates.map((name) => `${name} could not be read`),
+    ...(nomadAnswers && ledgerError ? [ledgerError] : []),
+  ];
   return {
     ...platform,
     environment,
@@ -93,15 +115,17 @@ export function assembled(
     jobs,
     ages,
     ends: known(ends),
+    claims,
     problems: [
       ...platformProblems(platform, jobs, help),
+      ...claimProblems(claims, help),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
       ...ageProblems(ages, at),
       ...endProblems(known(ends), at),
     ],
-    unasked: [...new Set(parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])))],
+    unasked: [...new Set(unasked)],
     vaultName: help.vaultName,
   };
 }

@@ -5,6 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { mustBeConfirmed } from "../../command/confirm";
 import { framed, type Surroundings } from "../../command/frame";
 import { uninterrupted } from "../../command/interrupt";
+import { claimForDeploy, yesOption } from "../../procedure/claimed";
 import type { Door } from "../../systems/door";
 import { Terraform, type Deployer } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
@@ -34,6 +35,7 @@ export interface RotationSurroundings extends Surroundings {
 interface Flags {
   readonly writeOnly: boolean;
   readonly confirm?: string;
+  readonly yes: boolean;
 }
 
 export function rotateCommand(environment: () => Environment, surroundings: RotationSurroundings = {}): Command {
@@ -63,12 +65,13 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
       "--confirm <environment>",
       "name of the environment, outside of a lab: its agents are restarted, one after the other",
     )
+    .addOption(yesOption())
     .addHelpText("after", HELP)
     .action(
       framed(
         environment,
         surroundings,
-      )(async (task, what: readonly string[], { writeOnly, confirm }: Flags) => {
+      )(async (task, what: readonly string[], { writeOnly, confirm, yes }: Flags) => {
         const { env, door, write, complain: say } = task;
         const rotations = file(env);
         if (what.length === 0) return write(statusText(rotations));
@@ -85,6 +88,7 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
         const deployer = deployerFor(env);
+        const held = writeOnly ? undefined : await claimForDeploy({ ...task, yes }, ["foundation", "cutover"]);
         await uninterrupted(say, "the same command goes on", async (checkpoint) => {
           if (shared.length > 0) {
             const keys = [...new Set(shared)];
@@ -129,7 +133,7 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
             });
             say(`commit ${rotations.path}`);
           }
-        });
+        }).finally(() => held?.release());
       }),
     );
 }

@@ -5,10 +5,11 @@ import { JOBS, type JobName } from "../../../contracts/services";
 import type { Framed } from "../../command/frame";
 import { uninterrupted } from "../../command/interrupt";
 import { STATUS } from "../../command/status";
-import { claimed } from "../../procedure/claimed";
+import { claimed, yesOption } from "../../procedure/claimed";
 import type { Door } from "../../systems/door";
 import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
 import { nameOfFile, type GivenValues } from "./given";
+import { withDowntime } from "./restart-downtime";
 import { restartJobs, rotatable, rotateSecrets, type Restarter } from "./rotate";
 import type { KeyValue } from "./state";
 
@@ -29,6 +30,7 @@ export function registerRotate(secrets: Command, run: Framed, { given, vault, re
     .argument("<field...>", "for example API_TOKEN, or BINGX_API_KEY BINGX_SECRET_KEY together")
     .option("--file <path>", "content of the one secret that is named; - is standard input")
     .option("--dotenv <path>", "a file of KEY=value lines that has the new values; - is standard input")
+    .addOption(yesOption())
     .addHelpText(
       "after",
       `\nWhat a program can make, it makes; the rest it asks for, unseen. Beyond Vault it needs NOMAD_TOKEN (an operator's),\nNOMAD_CACERT and CONSUL_HTTP_TOKEN. While copies with the old and the new value run side by side, callers of the API with\nthe other API_TOKEN are refused; a password of Postgres or MinIO interrupts the data plane for its restart.
@@ -39,12 +41,12 @@ Exit status: 0 when it is done, 2 when it was refused or failed, ${STATUS.interr
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
         const { env, door, complain } = task;
         const values = await givenValues(fields, flags, given, complain);
-        const { restarted, scheduled } = await claimed(task, "restart", () =>
+        const { restarted, scheduled } = await claimed({ ...task, yes: flags.yes }, "restart", (_, held) =>
           uninterrupted(complain, ENDED, (checkpoint) =>
             rotateSecrets(fields, {
               env,
               vault: vault(door),
-              restarter: restarter(door),
+              restarter: withDowntime(restarter(door), held),
               given: values,
               say: complain,
               checkpoint,
@@ -62,6 +64,7 @@ Exit status: 0 when it is done, 2 when it was refused or failed, ${STATUS.interr
 interface RotateFlags {
   readonly file?: string;
   readonly dotenv?: string;
+  readonly yes: boolean;
 }
 
 /** @returns what gives a secret's new value, undefined for one that is made here. @throws Error before anything is done */
@@ -105,17 +108,18 @@ export function registerRestart(secrets: Command, run: Framed, restarter: (door:
       "restart jobs one copy at a time, so they read their secrets anew: goes on with a rotation that was broken off, or follows a put",
     )
     .argument("<job...>", "for example gvfx-api; the worker is handed over")
+    .addOption(yesOption())
     .action(
-      run(async (task, jobs: readonly string[]) => {
+      run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
         const { door, complain } = task;
         const unknown = jobs.filter((job) => !(Object.values(JOBS) as readonly string[]).includes(job));
         if (unknown.length > 0)
           throw new Error(
             `${unknown.join(", ")} ${unknown.length === 1 ? "is no job" : "are no jobs"} of the platform; there are ${Object.values(JOBS).join(", ")}`,
           );
-        const restarted = await claimed(task, "restart", () =>
+        const restarted = await claimed({ ...task, yes }, "restart", (_, held) =>
           uninterrupted(complain, ENDED, (checkpoint) =>
-            restartJobs(jobs as readonly JobName[], restarter(door), complain, checkpoint),
+            restartJobs(jobs as readonly JobName[], withDowntime(restarter(door), held), complain, checkpoint),
           ),
         );
         complain(

@@ -3,7 +3,8 @@ import type { Command } from "commander";
 import type { Environment, Lab } from "../../../environments/schema";
 import { framed, type Surroundings } from "../../command/frame";
 import { STATUS } from "../../command/status";
-import { labOf } from "../../systems/doors";
+import { claimProblems, readClaims, type ClaimsSeen } from "../../health/status/claims";
+import { doorTo, helpOf, labOf } from "../../systems/doors";
 import { collectStatus } from "./collect";
 import { isWell, type LabStatus } from "./report";
 import { textStatus } from "./text";
@@ -13,12 +14,21 @@ export interface StatusSurroundings extends Surroundings {
   readonly collect?: (env: Environment, lab: Lab) => Promise<LabStatus>;
 }
 
+/** Drills use `collectStatus` alone: they wait for a healthy platform, whatever claims exist. */
+async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ClaimsSeen>> {
+  const status = await collectStatus(env, lab);
+  // An unreachable Consul is already among the problems.
+  if ("error" in status.consul) return status;
+  const { claims } = await readClaims(doorTo(env));
+  return { ...status, claims, problems: [...status.problems, ...claimProblems(claims, helpOf(env))] };
+}
+
 export function registerStatus(
   lab: Command,
   environment: () => Environment,
   surroundings: StatusSurroundings = {},
 ): void {
-  const { collect = collectStatus } = surroundings;
+  const { collect = collectWithClaims } = surroundings;
   lab
     .command("status")
     .description("machines, cluster and jobs, and what is not well about them")

@@ -1,9 +1,10 @@
 /** The lab's status for people. */
 import { rows } from "../../command/rows";
+import { claimsText, type ClaimsSeen } from "../../health/status/claims";
 import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";
 import type { LabStatus } from "./report";
 
-export function textStatus(status: LabStatus): string {
+export function textStatus(status: LabStatus & Partial<ClaimsSeen>): string {
   const { machines, broken, jobs, problems } = status;
   return [
     ...alarmText(status),
@@ -22,6 +23,7 @@ export function textStatus(status: LabStatus): string {
     ),
     "",
     ...clusterText(status, "OpenBao"),
+    ...claimsText(status.claims),
     ...jobsText(jobs),
     "",
     ...verdictText(problems),

@@ -59,6 +59,7 @@ import { workerLease } from "./world/worker-lease";
 const OF_THE_MACHINE_BELOW = /\.(fsync|recursors)$/;
 const UNDER_ANOTHER: Held = {
   lost: new AbortController().signal,
+  abandon: async () => undefined,
   release: async () => undefined,
   rest: async () => undefined,
   beginDowntime: async () => undefined,

@@ -24,7 +24,7 @@ const wrong = ({ checks }: DrillOutcome) =>
 
 /** Runs the command, and holds what it says to its transcript. */
 async function scene(title: string, name: string): Promise<void> {
-  const said = await saidBy(acceptanceDrillCommands, [name], { world: () => world }, notUp);
+  const said = await saidBy(acceptanceDrillCommands, [name, "--yes"], { world: () => world }, notUp);
   expectTranscript(`drill ${name}`, [], said, [WITHOUT_CONSUL], title);
 }
 
@@ -90,6 +90,16 @@ describe("data-plane", () => {
     expect(outcome.figures.find(({ title }) => title === "writes acknowledged")!.value).toBeGreaterThan(50);
     expect(outcome.figures.find(({ title }) => title.startsWith("writes: longest"))!.value).toBeGreaterThan(2_900);
     expect(world.content.size).toBe(0);
+  });
+
+  test("declares a downtime around each restart", async () => {
+    await dataPlane(world, "artefact", silent, never, {
+      beginDowntime: async () => void world.said.push("begin"),
+      endDowntime: async () => void world.said.push("end"),
+    });
+    expect(world.said).toEqual(
+      [JOBS.postgres, JOBS.objectstore, JOBS.convex].flatMap((job) => ["begin", `restarted ${job}`, "end"]),
+    );
   });
 
   test("planted: an acknowledged write that is lost is found and named", async () => {

@@ -3,7 +3,8 @@ import { randomBytes } from "node:crypto";
 import { Command } from "commander";
 import type { Environment } from "../../../../environments/schema";
 import { mustBeConfirmed } from "../../../command/confirm";
-import { claimed } from "../../../procedure/claimed";
+import { claimed, yesOption } from "../../../procedure/claimed";
+import type { Held } from "../../../procedure/claims";
 import type { Door } from "../../../systems/door";
 import { isDisposable } from "../../../systems/doors";
 import { performer, type AcceptanceSurroundings } from "../perform";
@@ -25,7 +26,7 @@ interface Drill {
   readonly description: string;
   /** Runs in a lab alone: it kills a machine. */
   readonly labOnly?: true;
-  run(world: InferenceWorld, say: (line: string) => void, signal: AbortSignal): Promise<DrillOutcome>;
+  run(world: InferenceWorld, say: (line: string) => void, signal: AbortSignal, held?: Held): Promise<DrillOutcome>;
 }
 
 const DRILLS: readonly Drill[] = [
@@ -39,7 +40,8 @@ const DRILLS: readonly Drill[] = [
     name: "data-plane",
     description:
       "restart Postgres, MinIO and Convex in turn under reads and writes: both go on, and nothing that was acknowledged is lost",
-    run: (world, say, signal) => dataPlane(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal),
+    run: (world, say, signal, held) =>
+      dataPlane(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
   },
   {
     name: "inference",
@@ -60,18 +62,22 @@ export function acceptanceDrillCommands(
     new Command(name)
       .description(description)
       .option("--confirm <environment>", "name of the environment, outside of a lab: users are on it")
+      .addOption(yesOption())
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform(`drill ${name}`, async (task, { confirm }: { readonly confirm?: string }) => {
-          const { env, door, say, signal } = task;
-          const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
-          if (labOnly && !isDisposable(env))
-            throw new Error(`this drill kills a machine, so it runs only in a lab: ${inLab}`);
-          mustBeConfirmed(env, confirm, `takes parts of "${env.name}" away while users are on it`, inLab);
-          const opened = await world(door, signal);
-          return claimed(task, "drill", (ended) => run(opened, say, ended));
-        }),
+        perform(
+          `drill ${name}`,
+          async (task, { confirm, yes }: { readonly confirm?: string; readonly yes: boolean }) => {
+            const { env, door, say, signal } = task;
+            const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
+            if (labOnly && !isDisposable(env))
+              throw new Error(`this drill kills a machine, so it runs only in a lab: ${inLab}`);
+            mustBeConfirmed(env, confirm, `takes parts of "${env.name}" away while users are on it`, inLab);
+            const opened = await world(door, signal);
+            return claimed({ ...task, yes }, "drill", (ended, held) => run(opened, say, ended, held));
+          },
+        ),
       ),
   );
 }

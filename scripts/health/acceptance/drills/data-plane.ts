@@ -1,5 +1,7 @@
 /** `gvfx drill data-plane`: Postgres, MinIO and Convex are restarted, one after the other, under reads and writes; nothing that was acknowledged may be lost. */
 import { JOBS } from "../../../../contracts/services";
+import { Duration } from "../../../../contracts/units";
+import type { Held } from "../../../procedure/claims";
 import { fail, pass } from "../../doctor/check";
 import type { Checked, Figure } from "../result";
 import { within, type DrillOutcome } from "./failover";
@@ -18,6 +20,7 @@ export async function dataPlane(
   artefact: string,
   say: (line: string) => void,
   signal: AbortSignal,
+  held?: Pick<Held, "beginDowntime" | "endDowntime">,
 ): Promise<DrillOutcome> {
   const { clock, files } = world;
   const began = clock.now();
@@ -61,6 +64,7 @@ export async function dataPlane(
         continue;
       }
       say(`${job}: restarted on ${copy.node}`);
+      await held?.beginDowntime(`restart ${job}`, Duration.ms(BACK_WITHIN_MS));
       const from = clock.now() - began;
       await world.restartCopy(copy.id);
       const written = stored.size;
@@ -77,6 +81,7 @@ export async function dataPlane(
       checks.push({ id: job, title: `${job} is restarted, and reads and writes go on`, outcome });
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${job} restarted` });
       await clock.wait(STEADY_MS);
+      await held?.endDowntime();
     }
   } finally {
     over.abort();

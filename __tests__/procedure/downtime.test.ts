@@ -1,0 +1,70 @@
+/** Only a step that stops the worker or the data plane declares a downtime. Claim and restarter are recording doubles. */
+import { JOBS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { trackDowntime } from "../../scripts/deploy/claim";
+import { withDowntime } from "../../scripts/keys/secrets/restart-downtime";
+import type { Held } from "../../scripts/procedure/claims";
+import { doorTo } from "../../scripts/systems/doors";
+import { giveWorker } from "../../scripts/worker/give";
+import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import { Operator } from "../worker/operator";
+
+let events: string[];
+beforeEach(() => (events = []));
+const record = async (event: string): Promise<void> => void events.push(event);
+const held: Held = {
+  lost: new AbortController().signal,
+  beginDowntime: (step, atMost) => record(`${step}: ${atMost.seconds} s`),
+  endDowntime: () => record("end"),
+  release: () => record("release"),
+  abandon: () => record("abandon"),
+  rest: () => record("rest"),
+};
+
+test("a deploy declares it from the first singleton's restart to the end of the last", () => {
+  const track = trackDowntime(held);
+  for (const [line, expected] of [
+    ["gvfx-api: Modifying... [id=gvfx-api]", []],
+    ["gvfx-convex: Creation complete after 9s [id=gvfx-convex]", []],
+    ["gvfx-worker: Modifying... [id=gvfx-worker]", ["deploy gvfx-worker: 180 s"]],
+    ["gvfx-postgres: Destroying... [id=gvfx-postgres]", ["deploy gvfx-postgres: 180 s"]],
+    ["gvfx-worker: Still modifying... [id=gvfx-worker, 10s elapsed]", []],
+    ["gvfx-worker: Modifications complete after 12s [id=gvfx-worker]", []],
+    ["gvfx-postgres: Creation complete after 20s [id=gvfx-postgres]", ["end"]],
+  ] as const) {
+    track(`nomad_job.${line}`);
+    expect(events.splice(0)).toEqual(expected);
+  }
+});
+
+test("a restart with new secrets declares it neither for the API nor for a backup", async () => {
+  const restarter = withDowntime(
+    {
+      copies: async (job) => [{ id: `${job}-1`, well: true }],
+      stop: record,
+      runNow: record,
+      underWay: async () => false,
+      leaseHolder: async () => undefined,
+      clock: { now: () => 0, wait: async () => undefined },
+    },
+    held,
+  );
+  for (const job of [JOBS.api, JOBS.worker]) await restarter.stop((await restarter.copies(job))[0].id);
+  await restarter.runNow(JOBS.backup);
+  expect(events).toEqual(["end", "gvfx-api-1", "restart gvfx-worker: 180 s", "gvfx-worker-1", "end", "gvfx-backup"]);
+});
+
+test.each([
+  [[], ["hand the worker over to nomad: 60 s", "release"]],
+  [["process 12"], ["release"]],
+])("a hand-over declares it only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
+  const operator = await new Operator().start();
+  await giveWorker(leaseAccess(doorTo(operator.env, operator.variables, () => "ca")).sources, "nomad", {
+    commands: leaseCommands(operator.env),
+    legacyWorkerStopped: true,
+    timeout: Duration.ms(1),
+    claim: async () => held,
+    seeUnleased: async () => unleased,
+  }).finally(() => operator.stop());
+  expect(events).toEqual(expected);
+});

@@ -1,0 +1,48 @@
+/** The claim that a deploy holds while Terraform applies. */
+import { claimForDeploy, storedClaimsOf, type ClaimTask } from "../procedure/claimed";
+import { blocksDeploy, type Held } from "../procedure/claims";
+import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
+import type { Door } from "../systems/door";
+
+/** Runs `apply` under a claim. `apply` passes each line of Terraform's output to `onLine`. */
+export type UnderClaim = (stack: string, apply: (onLine: (line: string) => void) => Promise<void>) => Promise<void>;
+
+export function underDeployClaim(task: ClaimTask): UnderClaim {
+  return async (stack, apply) => {
+    const held = await claimForDeploy(task, [stack]);
+    // Stopping Terraform would leave a half-applied stack, and this deploy may be what brings Consul back.
+    held?.lost.addEventListener("abort", () =>
+      task.complain("the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile"),
+    );
+    try {
+      await apply(held ? trackDowntime(held) : () => undefined);
+    } finally {
+      await held?.release();
+    }
+  };
+}
+
+/** Declares a downtime only while Terraform replaces the worker or a data-plane job: the rest of a rollout can take much longer. */
+export function trackDowntime(held: Pick<Held, "beginDowntime" | "endDowntime">): (line: string) => void {
+  const restarting = new Set<string>();
+  return (line) => {
+    const [, job = "", event] =
+      /^nomad_job\.(\S+): (Modifying|Destroying|Modifications complete|Creation complete)/.exec(line) ?? [];
+    if (!needsDowntime(job)) return;
+    if (!event.endsWith("complete")) {
+      restarting.add(job);
+      void held.beginDowntime(`deploy ${job}`, RESTART_DOWNTIME);
+    } else if (restarting.delete(job) && restarting.size === 0) void held.endDowntime();
+  };
+}
+
+/** Refuses before anything is planned. Unreadable claims are reported later, when the claim is taken. */
+export async function refuseDuringRestore(door: Door, stacks: readonly string[]): Promise<void> {
+  const findRefusal = async () => {
+    const claims = storedClaimsOf(door);
+    const restore = (await claims.all()).find((claim) => blocksDeploy(claim, stacks));
+    return restore && claims.refusal(restore);
+  };
+  const refusal = await findRefusal().catch(() => undefined);
+  if (refusal) throw refusal;
+}
