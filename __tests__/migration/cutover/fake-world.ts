@@ -5,9 +5,9 @@
 import type { Outcome } from "../../../scripts/health/doctor/check";
 import type { GiveResult } from "../../../scripts/worker/give";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
+import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import type {
   CutoverWorld,
-  GuardianSeen,
   LegacyProcess,
   LegacyWorkerSeen,
   Switches,
@@ -17,6 +17,7 @@ import type {
 } from "../../../scripts/migration/cutover/world";
 
 export const CONVEX = "http://100.64.0.21:3210";
+export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailures", "apiErrorRatio", "rlErrorRatio"];
 const WELL: Outcome = { verdict: "pass", detail: "well" };
 
 export class FakeWorld implements CutoverWorld {
@@ -47,7 +48,9 @@ export class FakeWorld implements CutoverWorld {
     notTaken: boolean;
     writers: Partial<Writers>;
     traffic: TrafficSeen;
-    guardian: Partial<GuardianSeen>;
+    /** Items that replace those of the guardian's summaries. */
+    guardian: Partial<GuardianEntry>;
+    freshData: Outcome;
     triggers: Outcome;
     dataBack: Outcome;
   }> = {};
@@ -189,15 +192,19 @@ export class FakeWorld implements CutoverWorld {
     const failed = this.traffic_ === "legacy" && !this.running.has("frontend") ? requests : 0;
     return this.planted.traffic ?? { requests, failed, bySide: landed };
   }
-  async guardian(): Promise<GuardianSeen> {
+  freshData = () => this.told("freshData", this.planted.freshData ?? WELL);
+  readonly guardianLog: GuardianEntry[] = [];
+  /** This guardian writes a summary whenever its ledger is read. */
+  async guardianEntries(): Promise<readonly GuardianEntry[]> {
     await this.before("guardian");
-    return {
-      verdict: "pass",
-      wellSince: "2025-12-31T12:00:00.000Z",
-      silentFor: 30,
-      failing: [],
+    this.guardianLog.push({
+      kind: "summary",
+      at: new Date(this.now).toISOString(),
+      trading: this.nomadRuns ? "pass: fresh data" : "fail: nobody holds the lease",
+      ...Object.fromEntries(TRIGGERS.map((name) => [name, "pass: 0"])),
       ...this.planted.guardian,
-    };
+    });
+    return this.guardianLog;
   }
   triggers = () => Promise.resolve(this.planted.triggers ?? WELL);
   dataBack = () => this.told("dataBack", this.planted.dataBack ?? WELL);

@@ -156,24 +156,19 @@ describe("planted: a gate that should hold does, before harm", () => {
     [
       "watch",
       "a trigger fails meanwhile",
-      (w) =>
-        (w.planted.guardian = {
-          verdict: "fail",
-          wellSince: undefined,
-          failing: ["apiErrorRatio: 0.4 is more than 0.05"],
-        }),
+      (w) => (w.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" }),
       ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
     ],
     [
       "watch",
       "the guardian is silent",
-      (w) => (w.planted.guardian = { silentFor: 901 }),
+      (w) => (w.planted.guardian = { at: new Date(w.now - 901_000).toISOString() }),
       ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
     ],
     [
       "watch",
       "not everything could be judged",
-      (w) => (w.planted.guardian = { verdict: "inconclusive" }),
+      (w) => (w.planted.guardian = { rlErrorRatio: "inconclusive: no samples" }),
       ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
     ],
   ];
@@ -201,7 +196,7 @@ describe("planted: a gate that should hold does, before harm", () => {
     let looks = 0;
     const seen = world.traffic.bind(world);
     world.traffic = async (requests) =>
-      ++looks === 2 ? { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } } : seen(requests);
+      ++looks === 3 ? { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } } : seen(requests);
     await new Operator(world, ledger).reads("users notice", "run");
   });
 
@@ -277,7 +272,10 @@ test("a roll-back that is killed at any call goes on, and ends where it would ha
 });
 
 test("a trigger that failed while nobody looked begins the watch anew", async () => {
-  world.planted.guardian = { wellSince: "2026-01-01T18:00:00.000Z" };
+  world.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
+  await perform(ledger, world);
+  world.planted.guardian = undefined;
+  world.now = Date.parse("2026-01-01T18:00:00.000Z");
   expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
   expect(new Date(world.now).toISOString()).toBe("2026-01-03T18:00:00.000Z");
 });

@@ -9,14 +9,17 @@ import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { cutoverSteps } from "../../../scripts/migration/cutover/steps/all";
 import type { CutoverSettings } from "../../../scripts/migration/cutover/settings";
 import { inputs, planOf } from "./core";
-import type { FakeWorld } from "./fake-world";
+import { TRIGGERS, type FakeWorld } from "./fake-world";
 import type { MemoryLedger } from "./memory-ledger";
 
 export const SETTINGS: CutoverSettings = {
   environment: "production",
   watch: Duration.hours(48),
   watchEvery: Duration.hours(12),
-  guardianSilentAfter: Duration.minutes(15),
+  guardianSilentAfter: Duration.hours(36),
+  triggers: TRIGGERS,
+  triggersJudgedWithin: Duration.minutes(12),
+  handoverDowntime: Duration.minutes(3),
   trafficRequests: 200,
   commands: {
     plan: "gvfx cutover plan",
@@ -48,9 +51,12 @@ export async function perform(
     data = false,
     accept = {},
     lines = [],
+    beforeStep,
     claims = claimsIn(new MemoryKv()),
   }: {
     readonly claims?: Claims;
+    /** Called with the id of each step as it begins. */
+    readonly beforeStep?: (id: string) => unknown;
     readonly data?: boolean;
     readonly accept?: Readonly<Record<string, string>>;
     readonly lines?: string[];
@@ -62,7 +68,13 @@ export async function perform(
     claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
     ledger,
     world,
-    steps: all,
+    steps: all.map((step): typeof step => ({
+      ...step,
+      perform(context) {
+        beforeStep?.(step.id);
+        return step.perform(context);
+      },
+    })),
     triggers: world.triggers,
     accept: new Map(Object.entries(accept)),
     say: (line) => lines.push(line),

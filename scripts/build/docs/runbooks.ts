@@ -4,6 +4,7 @@ import { cutoverSettings } from "../../migration/cutover/settings";
 import type { StepText } from "../../migration/cutover/step";
 import { cutoverSteps } from "../../migration/cutover/steps/all";
 import { TRIGGER_SENTENCES } from "../../migration/cutover/triggers";
+import { BUDGET_TEXT, FAILOVER_BUDGET } from "../../migration/cutover/watch-progress";
 import { moveSettings } from "../../migration/data-move/settings";
 import { counted } from "../../deploy/preview/words";
 import { dataMovePage } from "../../migration/data-move/runbook";
@@ -54,6 +55,28 @@ function cutoverPage(env: Environment): string {
     "",
     'A gate says pass, fail or inconclusive. Inconclusive is never a pass; where a step allows it, `--accept step="reason"` goes past it, and the reason is in the ledger.',
     ...texts(cutoverSteps(settings).order.forward, settings),
+    "",
+    "## What the watch requires",
+    "",
+    `The watch needs ${settings.watch} in which the guardian saw Nomad's worker hold the lease, fresh market data, and every trigger pass.`,
+    "It reads the guardian's ledger, so time counts while the command is not running.",
+    "",
+    "| event | effect |",
+    "|---|---|",
+    `| no worker, stale data, or no verdict on them, within the failover budget (${BUDGET_TEXT}) | the watch pauses |`,
+    "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
+    `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggersJudgedWithin} |`,
+    `| the guardian is down | the watch pauses ${FAILOVER_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between is not seen |`,
+    "| the guardian is of a release that does not record the worker | the command stops; the watch restarts when the cutover stack is deployed |",
+    "",
+    "The command checks the worker's process, the lease and new rows itself when the watch ends, and again just before it stops legacy.",
+    "Only then does it record the evidence that `legacy.retired` requires.",
+    "",
+    "## Planned downtime",
+    "",
+    `Only \`stop-legacy-worker\` and \`give-worker\` suppress the guardian's outage alerts, for at most ${settings.handoverDowntime} each and only while the command runs.`,
+    "In a rollback, `take-worker` and `legacy-worker` do, and `data-back` while legacy is stopped.",
+    "A run that stops before its first change leaves no claim.",
     "",
     "## Roll-back triggers",
     "",

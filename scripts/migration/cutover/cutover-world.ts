@@ -5,7 +5,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
-import type { Held } from "../../procedure/claims";
 import { isAlive } from "../../procedure/lock";
 import { runTimeout } from "../../../constructs/jobs/guardian-settings";
 import { ConsulKv } from "../../systems/consul/kv";
@@ -17,6 +16,7 @@ import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
 import { convexAddress } from "../../data/convex/convex-access";
 import { LEGACY } from "../../systems/machines";
+import { borrowClaim } from "../downtime";
 import { moveWorld } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
@@ -57,14 +57,6 @@ import { workerLease } from "./world/worker-lease";
 
 /** Of the machine that a lab runs on: its disk, and whether it resolves public names. A lab may be rehearsed on a slow one without a network. */
 const OF_THE_MACHINE_BELOW = /\.(fsync|recursors)$/;
-const UNDER_ANOTHER: Held = {
-  lost: new AbortController().signal,
-  abandon: async () => undefined,
-  release: async () => undefined,
-  rest: async () => undefined,
-  beginDowntime: async () => undefined,
-  endDowntime: async () => undefined,
-};
 /** As `gvfx doctor` bounds itself: a node that is slow to log in to and slow to write. */
 const DOCTOR_LIMIT = Duration.seconds(60);
 
@@ -117,7 +109,7 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
         nomad,
         new Date(Date.now() - env.cutover.watch.milliseconds - settings.guardianSilentAfter.milliseconds),
       ),
-      { now: new Date(), silentAfter: settings.guardianSilentAfter, triggers: Object.keys(env.cutover.rollback) },
+      { now: new Date(), silentAfter: settings.guardianSilentAfter, triggers: settings.triggers },
     );
   const legacyHost = legacySide({
     ...hostCommands(env),
@@ -189,9 +181,9 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
       return { ...seen, overlappingRuns: overlaps };
     },
     traffic: (requests, ended) => seeTraffic({ urls: gatewayUrls(door), requests, signal: ended }),
-    guardian,
+    guardianEntries: (since) => guardianEntries(nomad, since),
     triggers: async () => triggersOf(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
-    dataBack: (ended) =>
+    dataBack: (ended, claim) =>
       dataBack({
         folder: movesFolder(env.name),
         evidence: () => evidence.evidence(),
@@ -206,7 +198,7 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
             signal: ended,
           });
           // The roll-back's claim is this one's too.
-          const hold = async () => UNDER_ANOTHER;
+          const hold = async () => borrowClaim(claim);
           return {
             world: { ...world, keys: { ...world.keys, hold } },
             settings: moveSettings(env),

@@ -6,6 +6,7 @@
 import { setMaxListeners } from "node:events";
 import type { Outcome } from "../../health/doctor/check";
 import type { Held } from "../../procedure/claims";
+import { declareDowntime } from "../downtime";
 import { headOf, NO_ENTRY, type Entry, type EntryBody, type Plan } from "./entry";
 import type { Ledger, LockHolder } from "./ledger";
 import { isHalfDone } from "./half-done";
@@ -58,7 +59,7 @@ export async function execute<World>(options: ExecutionOptions<World>): Promise<
       const signal = AbortSignal.any([options.signal, lock.signal, ...(claim ? [claim.lost] : [])]);
       // Every request of every step listens; there are many, and each ends.
       setMaxListeners(0, signal);
-      return await performPlan({ ...options, signal });
+      return await performPlan({ ...options, signal }, claim);
     } finally {
       if (claim) await ((await mayBeHalfDone(options)) ? claim.rest() : claim.release());
     }
@@ -74,7 +75,7 @@ const mayBeHalfDone = <World>({ ledger, steps }: ExecutionOptions<World>): Promi
     () => true,
   );
 
-async function performPlan<World>(options: ExecutionOptions<World>): Promise<Execution> {
+async function performPlan<World>(options: ExecutionOptions<World>, claim: Held | undefined): Promise<Execution> {
   const { plan, ledger, world, steps, triggers, accept, say, signal } = options;
   const toDo = plan.steps.map((id) => stepOf(steps, id));
   const entries = [...(await ledger.entries())];
@@ -97,9 +98,11 @@ async function performPlan<World>(options: ExecutionOptions<World>): Promise<Exe
       }
     }
     say(`${index + 1}/${plan.steps.length} ${step.title}`);
+    await declareDowntime(claim, id, step.downtime);
     await record({ kind: "began", step: id });
     const outcome = await outcomeOf(step, {
       world,
+      claim,
       fact: (other) => situationOf(entries).facts.get(other),
       say: (line) => say(`     ${line}`),
       signal,

@@ -61,7 +61,7 @@ export function readGuardian(
   };
 }
 
-function judgements(
+export function judgements(
   entry: GuardianEntry,
   triggers: readonly string[],
 ): (readonly [string, { readonly verdict: string; readonly reason: string }])[] {

@@ -2,7 +2,7 @@
 import type { Claim } from "../../procedure/claims";
 import type { Door } from "../../systems/door";
 import { cutoverLedger } from "./cutover-world";
-import type { Entry } from "./entry";
+import type { Direction, Entry } from "./entry";
 import { cutoverSettings } from "./settings";
 import { situationOf } from "./situation";
 import type { Step } from "./step";
@@ -12,10 +12,23 @@ import { cutoverSteps } from "./steps/all";
 export const CUTOVER = "cutover";
 
 /** Also a run that has only looked has an open plan, and is in nobody's way. @param steps of both ways */
-export function isHalfDone(entries: readonly Entry[], steps: readonly Pick<Step<unknown>, "id" | "kind">[]): boolean {
-  const { plan, finished, begunForward, passed, midway } = situationOf(entries);
+export function isHalfDone(
+  entries: readonly Entry[],
+  steps: readonly Pick<Step<unknown>, "id" | "kind" | "restoresLegacy">[],
+): boolean {
+  const { plan, finished } = situationOf(entries);
   if (!plan || finished) return false;
-  return steps.some(({ id, kind }) => kind === "change" && [begunForward, passed, midway].some((ids) => ids.has(id)));
+  const changes = steps.filter(({ kind, restoresLegacy }) => kind === "change" && !restoresLegacy).map(({ id }) => id);
+  let direction: Direction | undefined;
+  let changed = false;
+  for (const [index, { body }] of entries.entries()) {
+    if (body.kind === "plan") direction = body.plan.direction;
+    if (body.kind === "finished" && direction === "roll-back") changed = false;
+    if (body.kind !== "began" || !changes.includes(body.step)) continue;
+    const next = entries.at(index + 1)?.body;
+    changed ||= !(next?.kind === "ended" && next.facts.unchanged === true);
+  }
+  return changed;
 }
 
 /** The claim that a cutover has by its ledger alone: versions before this one wrote no other. */

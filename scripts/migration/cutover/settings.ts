@@ -6,9 +6,12 @@ import { moveSettings } from "../data-move/settings";
 import { gvfxFor } from "../../command/invocation";
 import { helpOf } from "../../systems/doors";
 import { leaseCommands } from "../../worker/lease-access";
+import { FAILOVER_BUDGET } from "./watch-progress";
 
 /** Summaries that the guardian may miss before it counts as silent: one is a restart of it. */
 const SUMMARIES_MISSED = 3;
+/** Beyond the stop grace: the wait for the lease (60 s), a process start (30 s) and slow SSH logins. */
+const HANDOVER = Duration.minutes(2);
 const LONGEST_LOOK = Duration.minutes(1);
 
 export interface CutoverSettings {
@@ -19,6 +22,12 @@ export interface CutoverSettings {
   readonly watchEvery: Duration;
   /** A guardian that wrote nothing for so long watches nothing. */
   readonly guardianSilentAfter: Duration;
+  /** Names of the rollback triggers. */
+  readonly triggers: readonly string[];
+  /** A trigger that is inconclusive for longer has no data: its window would have filled, even after a failover. */
+  readonly triggersJudgedWithin: Duration;
+  /** Longest planned downtime of one step that stops or starts a worker. */
+  readonly handoverDowntime: Duration;
   /** Real requests that must land on the side. */
   readonly trafficRequests: number;
   readonly commands: Commands;
@@ -56,6 +65,11 @@ export function cutoverSettings(env: Environment): CutoverSettings {
     watch: env.cutover.watch,
     watchEvery: summaries.milliseconds < LONGEST_LOOK.milliseconds ? summaries : LONGEST_LOOK,
     guardianSilentAfter: Duration.ms(SUMMARIES_MISSED * summaries.milliseconds),
+    triggers: Object.keys(env.cutover.rollback),
+    triggersJudgedWithin: Duration.ms(
+      Math.max(...Object.values(env.cutover.rollback).map(({ window }) => window.milliseconds)),
+    ).plus(FAILOVER_BUDGET),
+    handoverDowntime: env.dataMove.stopGrace.plus(HANDOVER),
     trafficRequests: env.cutover.trafficRequests,
     commands: {
       plan: `${cutover} plan`,

@@ -41,7 +41,7 @@ export function textExecution(
     case "stopped":
       return [
         `Stopped at ${execution.step}: ${execution.verdict}: ${execution.detail}`,
-        ...(execution.mend === undefined ? [] : [`  mend: ${execution.mend}`]),
+        ...(execution.mend === undefined ? [] : [`  Fix: ${execution.mend}`]),
         `  then: ${again}`,
         ...(execution.acceptable ? [`  or, when you know better: ${again} --accept ${execution.step}="why"`] : []),
         ...(direction === "forward" ? [`  or go back: ${commands.rollBack}`] : []),

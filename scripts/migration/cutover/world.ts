@@ -2,6 +2,9 @@
 import type { Outcome } from "../../health/doctor/check";
 import type { GiveResult } from "../../worker/give";
 import type { Side } from "../../worker/sources";
+import type { DowntimeClaim } from "../downtime";
+import type { GuardianEntry } from "./guardian";
+import type { StepOutcome } from "./step";
 
 export const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
 export type LegacyProcess = (typeof LEGACY_PROCESSES)[number];
@@ -111,11 +114,14 @@ export interface CutoverWorld {
   /** The same, and what the database says about the last minutes, which takes longer. */
   writers(): Promise<Writers>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficSeen>;
-  guardian(): Promise<GuardianSeen>;
+  /** Whether every live feed has recent rows and new ones arrive, read from the platform's database. */
+  freshData(signal: AbortSignal): Promise<Outcome>;
+  /** The guardian's entries from `since` on, and the newest one before. */
+  guardianEntries(since: Date): Promise<readonly GuardianEntry[]>;
   /** The roll-back triggers, judged now. */
   triggers(): Promise<Outcome>;
   /** Takes the data back to what legacy had: `gvfx data move --undo`. */
-  dataBack(signal: AbortSignal): Promise<Outcome>;
+  dataBack(signal: AbortSignal, claim?: DowntimeClaim): Promise<StepOutcome>;
   /** Evidence of the gate "watch", which Terraform reads before legacy is retired. */
   recordWatch(verdict: "pass" | "none"): Promise<void>;
   readonly clock: { now(): Date; wait(ms: number, signal: AbortSignal): Promise<void> };

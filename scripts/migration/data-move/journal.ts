@@ -31,7 +31,12 @@ export type Entry = { readonly at: string } & (
       /** The platform's Convex did not answer: what it holds stays there. */ readonly left?: true;
       /** An operator's emergency stop, which stays on. */ readonly killSwitch?: KillSwitch;
     }
-  | { readonly event: "undo-failed"; readonly step: string; readonly message: string }
+  | {
+      readonly event: "undo-failed";
+      readonly step: string;
+      readonly message: string;
+      /** The attempt changed nothing. */ readonly unchanged?: true;
+    }
   | { readonly event: "undone" }
   | { readonly event: "finished" }
 );

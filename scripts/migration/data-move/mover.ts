@@ -4,14 +4,17 @@
  * is begun anew; one that is done is not.
  */
 import { join } from "node:path";
+import type { Duration } from "../../../contracts/units";
 import type { Progress } from "../../command/progress";
 import type { Held } from "../../procedure/claims";
+import { declareDowntime } from "../downtime";
+import { downtimeOf } from "./downtime";
 import type { Facts } from "./facts";
 import type { Entry, Journal } from "./journal";
 import { PLAN } from "./plan";
 import { HALTED_BY_HAND, haltAgain } from "./steps/freeze";
 import { hasWhatWasKept, ownedByLegacy } from "./steps/source";
-import { Refused, type MoveSettings, type Step, type StepContext, type StepTime } from "./step";
+import { Refused, RefusedUnchanged, type MoveSettings, type Step, type StepContext, type StepTime } from "./step";
 import type { KillSwitch, World } from "./world";
 
 /** The journal's name for the first step of an undo after a thaw. */
@@ -112,9 +115,12 @@ export async function performMove(options: MoverOptions): Promise<void> {
   const claim = new MoveClaim(options);
   const steps = async (): Promise<void> => {
     for (const [index, step] of plan.entries()) {
-      if (situationOf(journal.entries()).done.has(step.id)) continue;
+      // A move that has changed nothing kept no claim, so its preflight may be out of date.
+      const repeats = step.id === "preflight" && hasOnlyRead(situationOf(journal.entries()));
+      if (situationOf(journal.entries()).done.has(step.id) && !repeats) continue;
       signal.throwIfAborted();
       if (step.id !== "preflight") await claim.hold();
+      await claim.declareDowntime(step.id, downtimeOf(step, contextOf(options)));
       journal.append({ event: "begin", step: step.id });
       say(`${index + 1}/${plan.length} ${step.title}`);
       let facts: unknown;
@@ -128,7 +134,7 @@ export async function performMove(options: MoverOptions): Promise<void> {
       } catch (error) {
         journal.append({ event: "failed", step: step.id, message: (error as Error).message });
         // Nothing was changed, so there is nothing to take up: the next command begins a new move.
-        if (step.id === "preflight") journal.append({ event: "undone" });
+        if (isRefused(situationOf(journal.entries()))) journal.append({ event: "undone" });
         throw error;
       }
       journal.append({ event: "done", step: step.id, facts });
@@ -141,6 +147,17 @@ export async function performMove(options: MoverOptions): Promise<void> {
 /** Whether no step but the first look was begun. */
 export const isRefused = ({ begun }: Pick<MoveSituation, "begun">): boolean =>
   [...begun].every((step) => step === "preflight");
+
+const hasOnlyRead = ({ begun }: MoveSituation): boolean => PLAN.every(({ id, readOnly }) => readOnly || !begun.has(id));
+
+/** Whether the move, or the undo of a finished move, may have changed something and has not ended. */
+export function isMoveHalfDone(entries: readonly Entry[]): boolean {
+  const situation = situationOf(entries);
+  if (situation.state === "undone" || hasOnlyRead(situation)) return false;
+  if (!entries.some(({ event }) => event === "finished")) return true;
+  const attempts = entries.filter(({ event }) => event === "undo-begin");
+  return attempts.length > entries.filter((entry) => entry.event === "undo-failed" && entry.unchanged).length;
+}
 
 /** The journal is on this machine only. A claim keeps other machines away until the move is over. */
 class MoveClaim {
@@ -157,15 +174,17 @@ class MoveClaim {
       ]);
   }
 
+  declareDowntime(step: string, atMost: Duration | undefined): Promise<void> {
+    return declareDowntime(this.held, step, atMost);
+  }
+
   /** @param work all that is left to do */
   async during(work: () => Promise<void>): Promise<void> {
     try {
       await work();
       await this.hold();
     } catch (error) {
-      // An undo that was refused before it began leaves a finished move. Without the claim the operator can mend the reason.
-      const isOver = ["undone", "finished"].includes(situationOf(this.options.journal.entries()).state);
-      await (isOver ? this.held?.release() : this.held?.rest());
+      await (isMoveHalfDone(this.options.journal.entries()) ? this.held?.rest() : this.held?.release());
       throw error;
     }
     await this.held?.release();
@@ -194,12 +213,13 @@ export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, 
   await ownedByLegacy(world, settings);
   const claim = new MoveClaim(options);
   await claim.hold();
-  await claim.during(() => takeBack(options, situation, giveUpNewWrites, haltedByHand));
+  await claim.during(() => takeBack(options, claim, situation, giveUpNewWrites, haltedByHand));
   journal.append({ event: "undone" });
 }
 
 async function takeBack(
   options: MoverOptions,
+  claim: MoveClaim,
   situation: MoveSituation,
   giveUpNewWrites: boolean,
   haltedByHand: boolean,
@@ -219,6 +239,7 @@ async function takeBack(
     ...begun.filter(({ undoneLate }) => undoneLate),
   ]) {
     if (!step.undo || situationOf(journal.entries()).undone.has(step.id)) continue;
+    await claim.declareDowntime(`undo ${step.id}`, step.undoneLate ? undefined : downtimeOf(step, contextOf(options)));
     await undoing(options, step.id, step.title, async () => {
       // Legacy runs again since the first look, and the worker may have been given away.
       if (step.undoneLate) await ownedByLegacy(world, settings);
@@ -241,7 +262,12 @@ async function undoing(
   try {
     kept = await work();
   } catch (error) {
-    journal.append({ event: "undo-failed", step, message: (error as Error).message });
+    journal.append({
+      event: "undo-failed",
+      step,
+      message: (error as Error).message,
+      ...(error instanceof RefusedUnchanged && { unchanged: true }),
+    });
     throw error;
   }
   journal.append({ event: "undo-done", step, ...kept });

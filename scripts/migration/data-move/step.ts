@@ -76,6 +76,8 @@ export interface Step<K extends keyof Facts = keyof Facts> {
   readonly id: K;
   readonly title: string;
   readonly phase: Phase;
+  /** The step changes neither side. @default false */
+  readonly readOnly?: boolean;
   run(context: StepContext): Promise<Facts[K]>;
   /**
    * Undoes the step, whole or in part; left out where the step changed nothing that counts.
@@ -97,3 +99,6 @@ export class Refused extends Refusal {
     super([...said, ...(next === undefined ? [] : [`  ${next}`])].join("\n"));
   }
 }
+
+/** A refusal of an undo step that came before its first change. */
+export class RefusedUnchanged extends Refused {}

@@ -3,9 +3,11 @@ import { STACK_IDS } from "../../../../contracts/stacks";
 import { fail, inconclusive } from "../../../health/doctor/check";
 import { until } from "../../../procedure/until";
 import type { CutoverSettings } from "../settings";
-import type { Step, StepContext } from "../step";
+import { markUnchanged, type Step, type StepContext } from "../step";
+import { BUDGET_TEXT } from "../watch-progress";
 import type { CutoverWorld } from "../world";
 import { given, oneWriter } from "./outcomes";
+import { checkTrading, watch } from "./watch";
 
 type CutoverStep = Step<CutoverWorld>;
 type Context = StepContext<CutoverWorld>;
@@ -32,7 +34,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       look: STACK_IDS.map((stack) => commands.diff(stack)),
       otherwise: ["deploy the stack that is named, or take the change out of the environment file", commands.run],
       async perform({ world, signal }) {
-        const plans = await world.plans(signal);
+        const plans = new Map(await world.plans(signal));
+        for (const stack of STACK_IDS) if (!plans.has(stack)) plans.set(stack, { problem: "not planned" });
         const of = (wanted: "changes" | "problem") =>
           [...plans]
             .filter(([, plan]) => (typeof plan === "string" ? plan : "problem") === wanted)
@@ -96,6 +99,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         commands.run,
         `or go back: ${commands.rollBack}`,
       ],
+      downtime: settings.handoverDowntime,
       perform: (context) => stopLegacyWorker(context, settings),
     },
     {
@@ -106,6 +110,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       normal: "it has the lease a second or two after the owner changed",
       look: [commands.lease],
       otherwise: [commands.why, `or go back: ${commands.rollBack}`],
+      downtime: settings.handoverDowntime,
       perform: async ({ world, signal }) =>
         given(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
     },
@@ -168,9 +173,15 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: `nothing calls for a roll-back for ${settings.watch.toString()}`,
       proves: "the new stack holds under everyday load, with legacy kept ready",
-      normal: "the guardian's triggers all pass, and it writes regularly",
+      normal: `the worker runs with fresh data (failover budget: ${BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
       look: [commands.status],
-      otherwise: [`when a trigger failed: ${commands.rollBack}`, "when the guardian is silent: its job, gvfx-guardian"],
+      otherwise: [
+        `when a trigger failed: ${commands.rollBack}`,
+        "when the guardian is silent: its job, gvfx-guardian",
+        `when the failover budget is exceeded: ${commands.why}`,
+        `when the guardian is of an older release: ${commands.deploy("cutover")}`,
+        commands.run,
+      ],
       perform: (context) => watch(context, settings),
     },
     {
@@ -178,10 +189,17 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "change",
       title: "legacy's API and frontend are stopped",
       proves: "nobody uses legacy any more, while it can still be started",
-      normal: "nothing of legacy runs, and users notice nothing",
+      normal:
+        "the traffic, the worker and its data pass a last check; then nothing of legacy runs, and users notice nothing",
       look: [commands.status, commands.seeLegacyWorker],
       otherwise: [commands.run, `or go back: ${commands.rollBack}`],
       async perform(context) {
+        // Part of this step, because a run that was killed here resumes without the watch.
+        await context.world.recordWatch("none");
+        const serving = await landOn(context, "nomad", settings);
+        const ready = serving.verdict === "pass" ? await checkTrading(context, settings) : serving;
+        if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
+        await context.world.recordWatch("pass");
         await context.world.legacy.stop("frontend");
         await context.world.legacy.stop("api");
         const outcome = await landOn(context, "nomad", settings);
@@ -203,6 +221,11 @@ async function dataMoved({ world }: Context, { commands }: CutoverSettings) {
   const { verdict, snapshot } = await world.dataMove();
   if (verdict !== "pass") return fail(`the gate data-move says ${verdict ?? "nothing"}`, commands.move);
   const urls = await world.legacy.convexUrls();
+  if (urls.size === 0)
+    return inconclusive(
+      "no legacy process is running, so nothing shows which Convex legacy uses",
+      "start the legacy API and worker, or correct their pid files",
+    );
   const others = [...urls].filter(([, url]) => url !== "unknown" && url !== world.convexUrl);
   if (others.length > 0)
     return fail(
@@ -228,16 +251,24 @@ async function dataMoved({ world }: Context, { commands }: CutoverSettings) {
 }
 
 async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSettings) {
-  const before = await world.legacy.worker();
+  const before = await world.legacy.worker().catch((error: Error) => error);
+  if (before instanceof Error)
+    return markUnchanged(
+      inconclusive(`the legacy worker could not be checked: ${before.message}`, commands.seeLegacyWorker),
+    );
   if (before.strangers.length > 0)
-    return fail(
-      `workers of the legacy checkout run that no pid file names: ${before.strangers.join("; ")}`,
-      "see what they are, and stop them by hand",
+    return markUnchanged(
+      fail(
+        `workers of the legacy checkout run that no pid file names: ${before.strangers.join("; ")}`,
+        "see what they are, and stop them by hand",
+      ),
     );
   if (before.running !== undefined && !before.ours)
-    return fail(
-      `the worker's pid file names ${before.running}, which is not the worker: nothing was stopped`,
-      `see which worker runs: ${commands.seeLegacyWorker}; and remove the pid file when none does`,
+    return markUnchanged(
+      fail(
+        `the worker's pid file names ${before.running}, which is not the worker: nothing was stopped`,
+        `see which worker runs: ${commands.seeLegacyWorker}; and remove the pid file when none does`,
+      ),
     );
   if (before.running !== undefined) {
     say(`stopping ${before.running}`);
@@ -284,54 +315,4 @@ export async function landOn(
     ),
     facts,
   };
-}
-
-/** In steps that get smaller: a watch of two days is some sixty lines. */
-function timeLeft(ms: number): string {
-  const minutes = Math.ceil(ms / 60_000);
-  if (minutes > 120) return `${Math.ceil(minutes / 60)} h`;
-  return `${minutes > 10 ? Math.ceil(minutes / 10) * 10 : minutes} min`;
-}
-
-async function watch({ world, signal, fact, say }: Context, settings: CutoverSettings) {
-  const since = fact("switch-traffic")?.switchedAt;
-  if (typeof since !== "string")
-    return inconclusive(
-      "the ledger does not say when users were sent to Nomad, so nobody knows how long it went well",
-      settings.commands.status,
-    );
-  let said: string | undefined;
-  for (;;) {
-    const now = world.clock.now().getTime();
-    const { verdict, wellSince, silentFor, failing } = await world.guardian();
-    if (failing.length > 0)
-      return fail(
-        `a roll-back trigger fails, as the guardian sees it: ${failing.join("; ")}`,
-        `go back: ${settings.commands.rollBack}; or, when that is over and you know why, begin the watch anew: ${settings.commands.run}`,
-      );
-    if (wellSince === undefined || silentFor > settings.guardianSilentAfter.seconds)
-      return inconclusive(
-        `the guardian wrote nothing for ${Math.round(silentFor)} s: nobody watched`,
-        `see its job, gvfx-guardian, and begin the watch anew: ${settings.commands.run}`,
-      );
-    // What failed, or was not watched, begins the watch anew.
-    const from = Math.max(Date.parse(since), Date.parse(wellSince));
-    const until = from + settings.watch.milliseconds;
-    if (now >= until) {
-      if (verdict !== "pass")
-        return inconclusive(
-          `the guardian's verdict is ${verdict ?? "none"}: not every trigger could be judged`,
-          `see which: ${settings.commands.status}; and run the same command again once all are`,
-        );
-      await world.recordWatch("pass");
-      return {
-        verdict: "pass" as const,
-        detail: `no trigger failed since ${new Date(from).toISOString()}, and the guardian was never silent`,
-        facts: { since, wellSince },
-      };
-    }
-    const line = `${timeLeft(until - now)} to go; the guardian says ${verdict ?? "nothing yet"}`;
-    if (line !== said) say((said = line));
-    await world.clock.wait(Math.min(settings.watchEvery.milliseconds, until - now), signal);
-  }
 }

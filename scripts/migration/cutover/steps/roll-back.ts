@@ -1,8 +1,8 @@
 /** The way back: Nomad's worker first, then the legacy worker, API and frontend, then the data if asked. Each step finds what is so already, wherever the way forward ended. */
-import { fail } from "../../../health/doctor/check";
+import { fail, pass, type Outcome } from "../../../health/doctor/check";
 import { DATA_BACK } from "../planner";
 import type { CutoverSettings } from "../settings";
-import type { Step } from "../step";
+import { markUnchanged, type Step } from "../step";
 import type { CutoverWorld } from "../world";
 import { landOn } from "./forward";
 import { given, oneWriter } from "./outcomes";
@@ -18,35 +18,27 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       normal: "the lease is given back within a second or two",
       look: [commands.lease],
       otherwise: [commands.why, commands.rollBack],
-      async perform({ world, signal }) {
+      async perform({ world, signal, claim }) {
         // What legacy's worker has already stays its own: taking it away would stop the only one.
-        if ((await world.switches()).owner === "legacy")
-          return { verdict: "pass", detail: "the owner is legacy already" };
+        if ((await world.switches()).owner === "legacy") {
+          const stopped = await checkNomadStopped(world, settings);
+          return markUnchanged(stopped.verdict === "pass" ? pass("the owner is legacy already") : stopped);
+        }
+        await claim?.beginDowntime("take-worker", settings.handoverDowntime);
         await world.lease.giveToNobody(signal);
-        const { seen, hidden } = await world.workers();
-        const nomads = seen.filter(({ side }) => side === "nomad");
-        if (nomads.length > 0)
-          return fail(
-            `Nomad's worker runs still: ${nomads.map(({ where }) => where).join("; ")}`,
-            `see why: ${commands.why}`,
-          );
-        return {
-          verdict: "pass",
-          detail:
-            hidden.length > 0
-              ? `nobody holds the lease (not looked at: ${hidden.join("; ")})`
-              : "nobody holds the lease, and no allocation's worker runs",
-        };
+        return checkNomadStopped(world, settings);
       },
     },
     {
       id: "legacy-worker",
       kind: "change",
+      restoresLegacy: true,
       title: "the legacy worker runs",
       proves: "legacy ingests and trades again",
       normal: "it is there a few seconds after it was started",
       look: [commands.seeLegacyWorker, commands.lease],
       otherwise: ["see its log on the legacy host", commands.rollBack],
+      downtime: settings.handoverDowntime,
       async perform({ world, signal }) {
         // First the owner, then its worker: one that was started before could run beside another's.
         await world.lease.assign("legacy");
@@ -66,6 +58,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
     {
       id: "legacy-app",
       kind: "change",
+      restoresLegacy: true,
       title: "legacy's API and frontend run",
       proves: "there is something to send users to",
       normal: "both answer",
@@ -80,6 +73,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
     {
       id: "traffic-back",
       kind: "change",
+      restoresLegacy: true,
       title: "the gateway sends users to legacy",
       proves: "real requests are answered by legacy, and by no other",
       normal: "all requests land on legacy, none fails",
@@ -101,7 +95,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       normal: "what was written since the move is kept in a file, and given up",
       look: [commands.moveStatus],
       otherwise: [commands.rollBack],
-      perform: ({ world, signal }) => world.dataBack(signal),
+      perform: ({ world, signal, claim }) => world.dataBack(signal, claim),
     },
     {
       id: "legacy-serves",
@@ -123,4 +117,22 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       },
     },
   ];
+}
+
+/** On an unreachable node the lease is the evidence: a worker ends before its lease does. */
+async function checkNomadStopped(world: CutoverWorld, { commands }: CutoverSettings): Promise<Outcome> {
+  const { seen, hidden } = await world.workers();
+  const nomads = seen.filter(({ side }) => side === "nomad");
+  if (nomads.length > 0)
+    return fail(
+      `Nomad's worker runs still: ${nomads.map(({ where }) => where).join("; ")}`,
+      `see why: ${commands.why}`,
+    );
+  if ((await world.lease.holder()) === "nomad")
+    return fail("Nomad's worker still holds the lease", `wait until it is released: ${commands.lease}`);
+  return pass(
+    hidden.length > 0
+      ? `nobody holds the lease (not looked at: ${hidden.join("; ")})`
+      : "nobody holds the lease, and no allocation's worker runs",
+  );
 }

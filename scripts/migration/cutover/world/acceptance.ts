@@ -7,13 +7,25 @@ import { smokeChecks } from "../../../health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";
 import type { CutoverWorld } from "../world";
 
-export function acceptanceGates(door: Door, { commands }: CutoverSettings): Pick<CutoverWorld, "smoke" | "sections"> {
+/** Recent rows alone would still pass for minutes after the worker stopped writing. */
+export const DATA_CHECKS = ["fresh", "alive"];
+
+export function acceptanceGates(
+  door: Door,
+  { commands }: CutoverSettings,
+): Pick<CutoverWorld, "smoke" | "freshData" | "sections"> {
   return {
     smoke: async (side, signal) =>
       foldChecks(
         await runAcceptance(smokeChecks(await smokeOptions(door, side, signal)), signal),
         `${commands.smoke}${side === "nomad" ? "" : ` --side ${side}`}`,
       ),
+    async freshData(signal) {
+      const checks = smokeChecks(await smokeOptions(door, "nomad", signal)).filter(({ id }) =>
+        DATA_CHECKS.includes(id),
+      );
+      return foldChecks(await runAcceptance(checks, signal), commands.smoke);
+    },
     sections: async (expected, signal) =>
       foldChecks(
         await runAcceptance(sectionChecks(await sectionsOptions(door, expected)), signal),

@@ -1,14 +1,15 @@
 /** The data move as a cutover relies on it: its evidence, the snapshot that is the way back, and the way back itself. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fail, pass, type Outcome } from "../../../health/doctor/check";
+import { fail, pass } from "../../../health/doctor/check";
 import { Refusal } from "../../../command/frame";
 import { lastMove, type KeptMove } from "../../data-move/last-move";
-import { situationOf, undoMove, type MoverOptions } from "../../data-move/mover";
+import { isMoveHalfDone, situationOf, undoMove, type MoverOptions } from "../../data-move/mover";
 import { recordMove } from "../../data-move/record";
 import { writersElsewhere } from "../../data-move/steps/source";
 import type { Evidence } from "../../data-move/world";
 import type { CheckSnapshot } from "../../data-move/world/checked-snapshots";
+import { markUnchanged, type StepOutcome } from "../step";
 
 /** As `gvfx data move` names it, in the folder of its move. */
 const SNAPSHOT = "legacy.zip";
@@ -44,19 +45,23 @@ export interface DataBackOptions {
  * Legacy gets its own data back, and what was written since is kept in a file: `gvfx data move undo --give-up-new-writes`,
  * of the move that legacy's data went with.
  */
-export async function dataBack({ folder, kept, evidence, mover, commands }: DataBackOptions): Promise<Outcome> {
+export async function dataBack({ folder, kept, evidence, mover, commands }: DataBackOptions): Promise<StepOutcome> {
   const { verdict, record } = await evidence();
   const went = verdict === "pass" ? recordMove(record) : undefined;
   const last = went === undefined ? lastMove(kept) : kept.find(({ id }) => id === went);
   if (went !== undefined && !last)
-    return fail(
-      `legacy's data went with the move ${went}, which was made on another machine: ${folder} does not have it`,
-      "go back on the machine that has the move's folder, or copy that folder here",
+    return markUnchanged(
+      fail(
+        `legacy's data went with the move ${went}, which was made on another machine: ${folder} does not have it`,
+        "go back on the machine that has the move's folder, or copy that folder here",
+      ),
     );
   if (!last)
-    return fail(
-      `no data move was begun on this machine (${folder}), so there is nothing here to undo`,
-      `go back on the machine that has the move's folder; see: ${commands.status}`,
+    return markUnchanged(
+      fail(
+        `no data move was begun on this machine (${folder}), so there is nothing here to undo`,
+        `go back on the machine that has the move's folder; see: ${commands.status}`,
+      ),
     );
   const { id, journal } = last;
   const options = await mover(last);
@@ -64,8 +69,9 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
   try {
     if (!isUndone) await undoMove(options, true);
   } catch (error) {
-    if (error instanceof Refusal) return fail(error.message, commands.undo);
-    throw error;
+    if (!(error instanceof Refusal)) throw error;
+    const refused = fail(error.message, commands.undo);
+    return isMoveHalfDone(journal.entries()) ? refused : markUnchanged(refused);
   }
   const elsewhere = await writersElsewhere(options);
   if (elsewhere.length > 0) return fail(elsewhere.join("; "), commands.undo);

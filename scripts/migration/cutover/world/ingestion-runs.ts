@@ -46,6 +46,8 @@ export async function overlappingRuns(
     runs.push(...data);
     if (data.length < PAGE || data.every(({ started_at }) => Date.parse(started_at) < from)) break;
   }
+  if (runs.length === 0)
+    throw new Error("the platform's Convex lists no ingestion runs, so overlapping runs cannot be ruled out");
   return overlaps(runs, { now, window });
 }
 

@@ -1,6 +1,6 @@
 /** The data itself: exported, checked, imported, and proven to be the same. */
 import { rm } from "node:fs/promises";
-import type { TableDiff } from "../../../data/snapshot/types";
+import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
 import { Refused, type Step, type StepContext } from "../step";
 import type { Timescale } from "../world";
 import { stillFrozen } from "./freeze";
@@ -140,6 +140,10 @@ export const moveTimescale: Step<"timescale"> = {
     await timescale.copy();
     const { wrong, tables, rows } = await compareDatabases(timescale);
     if (wrong.length > 0) throw new Refused(listed(wrong));
+    if (tables === 0)
+      throw new Refused([
+        "the database of TIMESCALE_URL has no tables although the app uses it, so nothing was copied. Fix: correct dataMove.timescale.schema, and resume the move",
+      ]);
     step.done(`${tables} tables`);
     return { tables, rows };
   },
@@ -206,6 +210,21 @@ export async function stillAsExported(
         `Find that client, and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,
     );
   await rm(again, { force: true });
+}
+
+/** An empty export is a valid snapshot. @param counts taken before the export @throws Refused when a table with rows has none in it */
+export function requireExportedRows(
+  path: string,
+  tables: readonly SnapshotTable[],
+  counts: ReadonlyMap<string, number>,
+): void {
+  const exported = new Set(tables.filter(({ documents }) => documents > 0).map(({ name }) => name));
+  const missing = [...counts].filter(([name, rows]) => rows > 0 && !name.startsWith("_") && !exported.has(name));
+  if (missing.length > 0)
+    throw new Refused([
+      `${path} has no rows of ${missing.map(([name]) => name).join(", ")}, which would be lost when the platform's Convex is replaced. ` +
+        `Fix: check that Convex's log, and repeat the command`,
+    ]);
 }
 
 export function listed(problems: readonly string[]): readonly string[] {

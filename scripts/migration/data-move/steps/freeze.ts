@@ -1,8 +1,16 @@
 /** Stops the writers in an order that leaves nothing half done: trading, open orders, worker, API. */
 import { until } from "../../../procedure/until";
 import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../app-variables";
-import { Refused, type Step, type StepContext } from "../step";
-import { asPreflightSaw, effectiveValues, filesElsewhere, startWriters, switchesOn, writersElsewhere } from "./source";
+import { Refused, RefusedUnchanged, type Step, type StepContext } from "../step";
+import {
+  asPreflightSaw,
+  effectiveValues,
+  filesElsewhere,
+  requireRunning,
+  startWriters,
+  switchesOn,
+  writersElsewhere,
+} from "./source";
 import { TradingImpossible, WRITERS, type KillSwitch, type World } from "../world";
 
 /** An order at the market settles within seconds. */
@@ -102,6 +110,11 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
         `and stays on; the operator who threw it has to switch it off`,
     );
   for (const agent of noted.agents) await world.api.setKillSwitch(agent, emergency ?? noted.killSwitch);
+  const stored = await world.api.killSwitch();
+  if (stored.enabled && stored.reason === reasonOf(move))
+    throw new Error(
+      "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
+    );
 }
 
 /**
@@ -120,8 +133,10 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
   } = context;
   const noted = maybe("note-trading");
   let emergency: KillSwitch | undefined;
+  let reachedApi = false;
   try {
     await api.healthy();
+    reachedApi = true;
     if (noted?.impossible != null) say(`there is no kill switch to throw: ${noted.impossible}`);
     else emergency = await throwAgain(context);
     await settleOrders(context, `take the undo up again: ${settings.commands.undo}`);
@@ -140,7 +155,7 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
       );
       return emergency;
     }
-    throw new Refused([
+    throw new (reachedApi ? Refused : RefusedUnchanged)([
       `${why}\n  Nothing was stopped yet: legacy's own Convex knows nothing of orders since the thaw. ` +
         `Mend that (the legacy API's log is backend-api.log), and repeat; ` +
         `or halt trading and settle or cancel every open order at the exchange by hand, and state that: ` +
@@ -229,6 +244,7 @@ export const stop: Step<"stop"> = {
         .catch((error: Error) => say(`runs that count as running were left: ${error.message}`));
     await startWriters(context, running);
     if (running.includes("api")) await untilHealthy(world, signal);
+    await requireRunning(world, running);
     const writers = await writersElsewhere(context);
     if (writers.length > 0) throw new Refused(writers, `Then go on: ${settings.commands.undo}`);
   },
@@ -284,6 +300,10 @@ export const quiet: Step<"quiet"> = {
         `legacy's Convex changed within ${settings.quietFor} although worker and API are stopped (${changes.join(", ")}): ` +
           `another client writes, and the move would lose its rows. ` +
           `Find it (the tailnet's other machines, a cron job, Convex's own scheduled functions), stop it, and resume the move`,
+      ]);
+    if (Object.keys(after.counts).length === 0)
+      throw new Refused([
+        "legacy's Convex reports no rows although it had some in the preflight, so the move would copy nothing. Fix: check its log and storage, and resume the move",
       ]);
     return after;
   },

@@ -11,6 +11,7 @@ export const preflight: Step<"preflight"> = {
   id: "preflight",
   title: "Look before anything is changed",
   phase: "prepare",
+  readOnly: true,
   async run(context) {
     const { facts, problems } = await lookAtEverything(context);
     if (problems.length > 0 || !facts) throw new Refused(problems);

@@ -1,13 +1,14 @@
 /** What takes long and can be done while everything still runs, so the freeze is short. */
 import { rm } from "node:fs/promises";
 import { Refused, type Step } from "../step";
-import { listed } from "./data";
+import { listed, requireExportedRows } from "./data";
 
 /** The freeze has two of these: what is wrong with them, an old backend say, is known while everybody trades. */
 export const trial: Step<"trial"> = {
   id: "trial",
   title: "Try an export of legacy's Convex",
   phase: "prepare",
+  readOnly: true,
   async run({ world, file, attempts, say }) {
     // Of a move that an earlier version began, and that is further on.
     if (attempts("stop") > 0) return { seconds: null };
@@ -15,10 +16,14 @@ export const trial: Step<"trial"> = {
     const began = world.clock.now().getTime();
     await world.source.exportTo(path);
     const seconds = (world.clock.now().getTime() - began) / 1_000;
-    const { problems } = await world.snapshots.validate(path);
+    const { problems, tables } = await world.snapshots.validate(path);
     await rm(path, { force: true });
     if (problems.length > 0)
       throw new Refused(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+    if (!tables.some(({ documents }) => documents > 0))
+      throw new Refused([
+        "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
+      ]);
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
     return { seconds };
   },
@@ -28,21 +33,24 @@ export const keepTarget: Step<"keep-target"> = {
   id: "keep-target",
   title: "Keep what the platform's Convex holds",
   phase: "prepare",
+  readOnly: true,
   async run({ world, file, maybe, move, say }) {
     const timescale = maybe("preflight")?.timescale ? world.timescale : undefined;
     const database = `replaced-${move}.dump`;
     const had = timescale !== undefined && (await timescale.fingerprint("nomad")).size > 0;
     if (had) say(`what the platform's database holds is kept on the legacy host: ${await timescale.keep(database)}`);
     const path = file("target-before.zip");
+    const counts = await world.target.counts();
     await world.target.exportTo(path);
     // The way back is only as good as this file.
-    const { problems } = await world.snapshots.validate(path, { filesRequired: false });
+    const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw new Refused([
         `the export of the platform's Convex (${path}) cannot be relied on as the way back: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
       ]);
+    requireExportedRows(path, tables, counts);
     return {
       ...(had ? { database } : {}),
       file: path,
@@ -76,6 +84,12 @@ export const variables: Step<"variables"> = {
       const value = values.get(name);
       if (value !== undefined) await world.target.setVariable(name, value);
     }
+    const stored = await world.target.environment();
+    const missing = set.filter((name) => values.has(name) && !stored.has(name));
+    if (missing.length > 0)
+      throw new Refused([
+        `the platform's Convex did not store ${missing.join(", ")}, which the app's functions read. Fix: check its log, and resume the move`,
+      ]);
     return { set };
   },
   async undo({ world, maybe, left }) {

@@ -118,6 +118,19 @@ export async function startWriters(
   if (startsWorker) await mustOwn("It was stopped again");
 }
 
+/** A process may exit right after its start. @throws Refused when one of `wanted` is not running */
+export async function requireRunning({ host }: World, wanted: readonly Writer[]): Promise<void> {
+  const { writers } = await host.look();
+  const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
+  if (stopped.length > 0)
+    throw new Refused(
+      stopped.map(
+        (writer) =>
+          `the legacy ${writer} is not running although it was started. Fix: check its log on the legacy host`,
+      ),
+    );
+}
+
 /**
  * Before legacy goes back to its own Convex: nothing of it was lost since the move.
  * @throws Refused with what differs from the snapshot that was kept

@@ -5,9 +5,9 @@ import { withAssignmentsOf, withValues } from "../env-file";
 import { evidenceRecord, recordMove } from "../record";
 import { Refused, type Step, type StepContext } from "../step";
 import { WRITERS } from "../world";
-import { stillAsExported } from "./data";
+import { requireExportedRows, stillAsExported } from "./data";
 import { killSwitchAsItWas, stillFrozen, untilHealthy } from "./freeze";
-import { effectiveValues, foundFromHost, startWriters } from "./source";
+import { effectiveValues, foundFromHost, requireRunning, startWriters } from "./source";
 
 const LOOK_EVERY_MS = 2_000;
 const GIVEN_UP = "given-up.zip";
@@ -170,6 +170,7 @@ export const start: Step<"start"> = {
     const { running } = fact("preflight");
     await startWriters(context, running);
     if (running.includes("api")) await untilHealthy(world, signal);
+    await requireRunning(world, running);
     const { writers } = await world.host.look();
     const values = await newValues(context);
     const elsewhere = WRITERS.flatMap((writer) => {
@@ -211,14 +212,16 @@ export const start: Step<"start"> = {
     }
     // What was written since is in no other place, and is about to be replaced.
     const path = file(GIVEN_UP);
+    const counts = await world.target.counts();
     await world.target.exportTo(path);
-    const { problems } = await world.snapshots.validate(path, { filesRequired: false });
+    const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw new Refused([
         `${path}, which would be all that is left of what was written since the thaw, is not sound: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
       ]);
+    requireExportedRows(path, tables, counts);
     say(`what the platform's Convex holds, with all that was written since the thaw, is kept in ${path}`);
     if (!maybe("preflight")?.timescale) return undefined;
     if (!world.timescale)

@@ -41,9 +41,10 @@ df -Pk . | awk 'NR == 2 { print "free " $4 }'`,
   ].join("\n");
 }
 
-/** yes, or nothing. */
+/** yes, or nothing. Fails without curl, which would otherwise read as "the server is stopped". */
 export function reachScript(url: string): string {
-  return `if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
+  return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
+if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
 }
 
 /** text <base64>, or nothing. */

@@ -134,6 +134,10 @@ function readLook(lines: readonly string[], checkout: string): HostSeen {
     throw new Error(
       "the legacy host did not say how much space is free where the checkout is (df -Pk .); see that it runs there",
     );
+  if (parents.size === 0)
+    throw new Error(
+      "the legacy host lists no processes, so a running worker would go unnoticed. Fix: make `ps -eo pid=,ppid=` work for the SSH user",
+    );
   return { writers: { worker: writer("worker"), api: writer("api") }, freeBytes: Number(free) * 1_024 };
 }
 

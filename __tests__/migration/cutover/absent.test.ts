@@ -1,0 +1,136 @@
+/** Every gate of the cutover and the rollback stops when the thing it wants is absent, although nothing reports an error. */
+import { spawnSync } from "node:child_process";
+import { Duration } from "../../../contracts/units";
+import { overall, type CoverageReport } from "../../../scripts/data/backfill/report";
+import { foldChecks } from "../../../scripts/health/acceptance/result";
+import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
+import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
+import { overlappingRuns } from "../../../scripts/migration/cutover/world/ingestion-runs";
+import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
+import { seeWorkers } from "../../../scripts/migration/cutover/world/machines";
+import { reachScript } from "../../../scripts/migration/data-move/world/host-scripts";
+import { FakeWorld } from "./fake-world";
+import { MemoryLedger } from "./memory-ledger";
+import { all, FORWARD, perform, SETTINGS } from "./procedure";
+
+const doNothing = async (): Promise<void> => undefined;
+const NO_CHECKS = foldChecks([], "gvfx doctor");
+const NO_REQUESTS = { requests: 0, failed: 0, bySide: { nomad: 0, legacy: 0 } };
+const NO_CELLS = { verdict: overall([]), cells: [], pairs: [] } as unknown as CoverageReport;
+const MINUTE = Duration.minutes(1);
+const NAMES = { worker: "worker", api: "api" };
+
+// The real adapters, over doubles that succeed with an empty answer.
+const hostWithoutProcesses = legacySide({
+  checkout: "/app",
+  pidFiles: NAMES,
+  stop: NAMES,
+  start: NAMES,
+  grace: MINUTE,
+  startFrontend: "start",
+  stopFrontend: "stop",
+  frontendUrl: "http://frontend.invalid/",
+  run: async () => ["free 1000000"],
+  wait: doNothing,
+});
+const silentMachines = () => seeWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
+const noRuns = () =>
+  overlappingRuns({ query: async () => ({ data: [] }) }, { now: 0, window: MINUTE, timeout: MINUTE });
+const noMove = () =>
+  dataBack({
+    folder: "/moves",
+    kept: [],
+    evidence: async () => ({ verdict: undefined, record: undefined }),
+    mover: () => Promise.reject(new Error("there is no move to open")),
+    commands: { status: "status", undo: "undo" },
+  });
+
+/** The gate, what is absent, the fault (planted in the world's double as the step begins), and the message. */
+const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown, RegExp])[] = [
+  ["preflight", "checks", (w) => (w.planted.doctor = NO_CHECKS), /nothing was checked/],
+  ["deployed", "plans", (w) => (w.planted.plans = new Map()), /no plan of foundation/],
+  ["deployed", "some plans", (w) => (w.planted.plans = new Map([["foundation", "empty"]])), /no plan of data-plane/],
+  ["data", "evidence", (w) => (w.planted.dataMove = { verdict: undefined, snapshot: undefined }), /says nothing/],
+  ["data", "a snapshot", (w) => (w.planted.dataMove = { verdict: "pass", snapshot: undefined }), /not there/],
+  ["data", "legacy processes", (w) => w.running.clear(), /no legacy process/],
+  ["smoke", "checks", (w) => (w.planted.smoke = NO_CHECKS), /nothing was checked/],
+  ["coverage", "pairs", (w) => (w.planted.coverage = coverageOutcome(NO_CELLS, SETTINGS.commands)), /0 of 0/],
+  ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /runs still/],
+  ["stop-legacy-worker", "a process list", (w) => (w.legacy.worker = hostWithoutProcesses.worker), /no processes/],
+  ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /nobody took the lease/],
+  ["one-writer", "a worker", (w) => (w.planted.writers = { seen: [] }), /no worker runs/],
+  ["one-writer", "a lease holder", (w) => (w.lease.holder = async () => undefined), /held by nobody/],
+  [
+    "one-writer",
+    "ingestion runs",
+    (w) => {
+      const seen = w.writers();
+      w.writers = async () => ({ ...(await seen), overlappingRuns: await noRuns() });
+    },
+    /no ingestion runs/,
+  ],
+  ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
+  ["switch-traffic", "the switch", (w) => (w.setSwitch = doNothing), /not answered by nomad/],
+  ["open-sections", "checks", (w) => (w.planted.sections = NO_CHECKS), /nothing was checked/],
+  ["watch", "a worker", (w) => (w.planted.notTaken = true), /failover budget/],
+  ["watch", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
+  ["watch", "guardian entries", (w) => (w.guardianEntries = async () => []), /wrote nothing/],
+  ["retire-legacy", "a worker", (w) => (w.planted.notTaken = true), /no worker runs/],
+  ["retire-legacy", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
+  ["retire-legacy", "traffic on Nomad", (w) => (w.traffic_ = "legacy"), /not answered by nomad/],
+  ["take-worker", "the stop", (w) => (w.lease.giveToNobody = doNothing), /runs still/],
+  [
+    "take-worker",
+    "the stop, when legacy is already the owner",
+    (w) => {
+      w.owner = "legacy";
+      w.planted.writers = { seen: [{ side: "nomad", where: "server-1", exchangeSockets: 1 }] };
+    },
+    /runs still/,
+  ],
+  [
+    "take-worker",
+    "a released lease, on an unreachable node",
+    (w) => {
+      w.owner = "legacy";
+      w.workers = silentMachines;
+      w.lease.holder = async () => "nomad";
+    },
+    /holds the lease/,
+  ],
+  [
+    "legacy-worker",
+    "a process",
+    (w) => (w.planted.legacyWorker = { underLease: false, running: undefined }),
+    /not there/,
+  ],
+  ["legacy-app", "processes", (w) => (w.legacy.start = doNothing), /does not answer/],
+  ["traffic-back", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
+  ["data-back", "a move", (w) => (w.dataBack = noMove), /no data move/],
+  ["legacy-serves", "a worker", (w) => w.running.delete("worker"), /no worker runs/],
+  ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /none of its processes/],
+];
+
+test("every step has a case", () => {
+  expect([...new Set(ABSENT.map(([id]) => id))]).toEqual(all.map(({ id }) => id));
+});
+
+test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
+  const [ledger, world] = [new MemoryLedger(), new FakeWorld()];
+  const isForward = FORWARD.includes(step);
+  if (!isForward) await perform(ledger, world);
+  const execution = await perform(ledger, world, isForward ? "forward" : "roll-back", {
+    data: !isForward,
+    beforeStep: (id) => id === step && plant(world),
+  });
+  expect(execution).toMatchObject({ outcome: "stopped", step, detail: expect.stringMatching(message) });
+  if (isForward) {
+    expect(world.changes).not.toContain("legacy frontend stopped");
+    expect(world.watchEvidence).toBe("none");
+  }
+});
+
+test("a host without curl does not report its frontend as stopped", () => {
+  const { status, stderr } = spawnSync("/bin/sh", ["-c", reachScript("file:///dev/null")], { env: { PATH: "/none" } });
+  expect([status, String(stderr)]).toEqual([1, expect.stringContaining("curl")]);
+});

@@ -1,0 +1,118 @@
+/** The watch over the world's double and its clock. `Operator` has a 2 min watch, no longer than the failover budget. */
+import { LONGEST_GAP } from "../../../contracts/singleton";
+import { Duration } from "../../../contracts/units";
+import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
+import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
+import { FAILOVER_BUDGET, measureWatch } from "../../../scripts/migration/cutover/watch-progress";
+import { DATA_CHECKS } from "../../../scripts/migration/cutover/world/acceptance";
+import { FakeWorld } from "./fake-world";
+import { Operator } from "./operator";
+import { perform } from "./procedure";
+
+/** @param change applied before each read of the guardian's ledger, with the seconds since the traffic switch */
+function createWatch(change: (planted: FakeWorld["planted"], seconds: number) => unknown = () => undefined) {
+  const world = new FakeWorld();
+  const start = world.now;
+  const elapsed = () => (world.now - start) / 1_000;
+  world.before = async (call) => void (call === "guardian" && change(world.planted, elapsed()));
+  return { world, elapsed, operator: new Operator(world) };
+}
+const expectLegacyKept = ({ running, watchEvidence }: FakeWorld) =>
+  expect([[...running], watchEvidence]).toEqual([["api", "frontend"], "none"]);
+
+test.each<readonly [string, number, Parameters<typeof createWatch>[0]]>([
+  ["all is healthy", 120, undefined],
+  ["a failover takes 50 s", 170, (planted, s) => (planted.notTaken = s >= 60 && s < 110)],
+  ["a failover spans its end", 160, (planted, s) => (planted.notTaken = s >= 120 && s < 160)],
+  [
+    "a trigger is inconclusive for 100 s",
+    220,
+    (planted, s) => (planted.guardian = s < 100 ? { rlErrorRatio: "inconclusive: few samples" } : {}),
+  ],
+])("when %s, the watch passes after %i s", async (_, seconds, change) => {
+  const { operator, elapsed, world } = createWatch(change);
+  expect([(await operator.types("run")).status, elapsed(), world.watchEvidence]).toEqual([0, seconds, "pass"]);
+});
+
+test("a stopped worker fails the watch, also on resume, and a full watch follows its recovery", async () => {
+  const { operator, elapsed, world } = createWatch((planted, s) => (planted.notTaken = s < 280));
+  expect([(await operator.reads("the worker is stopped as the watch begins", "run")).status, elapsed()]).toEqual([
+    1, 130,
+  ]);
+  expect([(await operator.types("run")).status, elapsed()]).toEqual([1, 260]);
+  expectLegacyKept(world);
+  expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 400]);
+});
+
+test.each([
+  ["fail: stale data", 1],
+  ["inconclusive: Consul is unreachable", 3],
+  ["unreadable", 3],
+])("trading that stays %j exits %i", async (trading, status) => {
+  const { operator, world } = createWatch((planted) => (planted.guardian = { trading }));
+  expect((await operator.types("run")).status).toBe(status);
+  expectLegacyKept(world);
+});
+
+test("an older guardian stops the watch at once, and its time does not count after the upgrade", async () => {
+  const { operator, elapsed, world } = createWatch(
+    (planted, s) => (planted.guardian = s < 150 ? { trading: undefined } : {}),
+  );
+  expect([(await operator.reads("an older guardian", "run")).status, elapsed()]).toEqual([3, 0]);
+  expectLegacyKept(world);
+  world.now += 150_000;
+  expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 270]);
+});
+
+test("a run that was killed in retire-legacy checks the worker again on resume", async () => {
+  const { operator, world } = createWatch();
+  await new Promise<void>((killed) => {
+    world.before = async (call) => (call === "legacy.stop frontend" ? new Promise(() => killed()) : undefined);
+    void perform(operator.ledger, world);
+  });
+  operator.ledger.holder = undefined;
+  world.before = async () => undefined;
+  world.planted.notTaken = true;
+  expect(await perform(operator.ledger, world)).toMatchObject({ step: "retire-legacy", verdict: "fail" });
+  expectLegacyKept(world);
+});
+
+test("the direct data checks exist, and the budget covers a failover", () => {
+  const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
+  expect(ids).toEqual(expect.arrayContaining(DATA_CHECKS));
+  expect(FAILOVER_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
+});
+
+/** Entries by their second: a trading verdict, or a start of the guardian. */
+test.each<readonly [string, Record<number, string>, number, number | undefined]>([
+  ["a gap of exactly the budget pauses", { 0: "pass", 1100: "fail", 1220: "pass", 9000: "pass" }, 7880, undefined],
+  ["a longer gap restarts", { 0: "pass", 1100: "fail", 1221: "pass", 9000: "pass" }, 7779, 1220],
+  [
+    "short gaps add up",
+    { 0: "pass", 1100: "fail", 1170: "pass", 1200: "inconclusive", 1270: "pass", 9000: "pass" },
+    7730,
+    1250,
+  ],
+  [
+    "gaps over an hour apart do not",
+    { 0: "pass", 1100: "fail", 1170: "pass", 5000: "fail", 5070: "pass", 9000: "pass" },
+    7860,
+    undefined,
+  ],
+  ["a gap before the switch is ignored", { 0: "fail", 1010: "pass", 9000: "pass" }, 7990, undefined],
+  ["time after the last entry is not proven", { 0: "pass", 2000: "pass" }, 1120, undefined],
+  [
+    "nor is time before a restart",
+    { 0: "pass", 2000: "pass", 7990: "start", 8000: "pass", 9000: "pass" },
+    2120,
+    undefined,
+  ],
+  ["a restart forgets the verdict", { 0: "pass", 8000: "start" }, 0, 8120],
+])("from second 1000 to 9000: %s", (_, timeline, healthy, breachAt) => {
+  const entries = Object.entries(timeline).map(([second, verdict]): GuardianEntry => ({
+    at: new Date(Number(second) * 1_000).toISOString(),
+    ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
+  }));
+  const { healthyMs, breach } = measureWatch(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
+  expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
+});

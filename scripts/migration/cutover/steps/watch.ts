@@ -1,0 +1,120 @@
+/** The watch: waits until the guardian's entries prove enough healthy time, then checks the worker and its data directly. */
+import { fail, inconclusive, pass, type Outcome } from "../../../health/doctor/check";
+import { readGuardian } from "../guardian";
+import type { CutoverSettings } from "../settings";
+import type { StepContext, StepOutcome } from "../step";
+import { BUDGET_TEXT, FAILOVER_BUDGET, measureWatch, type WatchProgress } from "../watch-progress";
+import type { CutoverWorld, GuardianSeen } from "../world";
+import { oneWriter } from "./outcomes";
+
+type Context = StepContext<CutoverWorld>;
+
+/** The guardian's longest round: it has nothing new to report any sooner. */
+const RECHECK_MS = 10_000;
+
+/** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
+export async function checkTrading({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
+  // The data check takes 15 s, so it goes first and the worker is the last thing seen.
+  const data = await world.freshData(signal);
+  const worker = oneWriter(await world.workers(), "nomad", await world.lease.holder(), settings);
+  if (worker.verdict !== "pass") return worker;
+  return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
+}
+
+export async function watch(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
+  const { world, signal, fact, say } = context;
+  const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
+  const since = fact("switch-traffic")?.switchedAt;
+  if (typeof since !== "string")
+    return inconclusive(
+      "the ledger does not say when users were sent to Nomad, so nobody knows how long it went well",
+      commands.status,
+    );
+  await world.recordWatch("none");
+  const began = world.clock.now().getTime();
+  let pendingSince: number | undefined;
+  let unconfirmedSince: number | undefined;
+  let said: string | undefined;
+  for (;;) {
+    // Far enough back to include a summary, which has every verdict.
+    const entries = await world.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
+    const now = world.clock.now().getTime();
+    const guardian = readGuardian(entries, { now: new Date(now), silentAfter, triggers });
+    const { wellSince } = guardian;
+    if (wellSince === undefined) return explainGuardian(guardian, settings);
+    // A failed trigger or a silent guardian restarts the watch.
+    const from = Math.max(Date.parse(since), Date.parse(wellSince));
+    const progress = measureWatch(entries, { from, to: now }, triggers);
+    pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
+    const stop = findStop(progress, { began, now, pendingSince }, settings);
+    if (stop) return stop;
+
+    const left = settings.watch.milliseconds - progress.healthyMs;
+    let waitingFor = progress.pending.map((text) => text.split(":")[0]).join(", ");
+    if (left <= 0 && !waitingFor) {
+      const trading = await checkTrading(context, settings);
+      if (trading.verdict === "pass")
+        return {
+          ...pass(`trading and every trigger passed for ${settings.watch}; ${trading.detail}`),
+          facts: { since, wellSince },
+        };
+      // A failover may have begun since the guardian's last round.
+      unconfirmedSince ??= now;
+      if (now - unconfirmedSince > FAILOVER_BUDGET.milliseconds) return trading;
+      waitingFor = "the direct check of the worker and its data";
+    }
+    const restarted = progress.breach
+      ? ` (restarted by the outage at ${new Date(progress.breach.at).toISOString()})`
+      : "";
+    const line = `${timeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian says pass"}`;
+    if (line !== said) say((said = line));
+    await world.clock.wait(
+      waitingFor ? RECHECK_MS : Math.min(settings.watchEvery.milliseconds, Math.max(left, RECHECK_MS)),
+      signal,
+    );
+  }
+}
+
+function explainGuardian({ failing, silentFor }: GuardianSeen, { commands }: CutoverSettings): Outcome {
+  if (failing.length > 0)
+    return fail(
+      `a roll-back trigger fails, as the guardian sees it: ${failing.join("; ")}`,
+      `go back: ${commands.rollBack}; or, when that is over and you know why, begin the watch anew: ${commands.run}`,
+    );
+  return inconclusive(
+    `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}: nobody watched`,
+    `see its job, gvfx-guardian, and begin the watch anew: ${commands.run}`,
+  );
+}
+
+/** @returns why the watch cannot continue, if so */
+function findStop(
+  { breach, pending, outdatedGuardian }: WatchProgress,
+  { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
+  { commands, triggersJudgedWithin }: CutoverSettings,
+): Outcome | undefined {
+  if (outdatedGuardian)
+    return inconclusive(
+      "the guardian is of an older release and does not record whether the worker runs, so the time watched so far does not count",
+      `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
+    );
+  // A breach before this run only restarts the watch, and the guardian gets time to see the operator's fix.
+  if (breach && (breach.at >= began || (!breach.recovered && now - began > FAILOVER_BUDGET.milliseconds)))
+    return (breach.verdict === "fail" ? fail : inconclusive)(
+      `no running worker with fresh data for more than the failover budget (${BUDGET_TEXT}): ${breach.reason}`,
+      `find the cause: ${commands.why}; ${commands.lease}. The watch restarts from the worker's recovery`,
+    );
+  if (now - pendingSince > triggersJudgedWithin.milliseconds)
+    return inconclusive(
+      `the guardian has had no passing verdict for ${triggersJudgedWithin}: ${pending.join("; ")}`,
+      `check the services that it reads: ${commands.smoke}`,
+    );
+  return undefined;
+}
+
+/** In steps that get smaller: a watch of two days is some sixty lines. */
+function timeLeft(ms: number): string {
+  const minutes = Math.ceil(Math.max(0, ms) / 60_000);
+  if (minutes > 120) return `${Math.ceil(minutes / 60)} h`;
+  return `${minutes > 10 ? Math.ceil(minutes / 10) * 10 : minutes} min`;
+}

@@ -1,0 +1,18 @@
+/** How long each step of a move may keep the worker stopped before the guardian pages. */
+import { Duration } from "../../../contracts/units";
+import { PLAN } from "./plan";
+import type { Step, StepContext } from "./step";
+
+/** Covers stopping or starting both processes over SSH, and any data step on a small database. */
+const BASE = Duration.minutes(10);
+/** An import also builds indexes, so it takes several times as long as the trial export. */
+const TRIAL_EXPORTS = 10;
+
+const indexOf = (id: Step["id"]): number => PLAN.findIndex((step) => step.id === id);
+
+/** Also bounds the step's undo. @returns undefined outside the span from the worker's stop to its first write */
+export function downtimeOf({ id }: Step, { settings, maybe }: StepContext): Duration | undefined {
+  if (indexOf(id) < indexOf("stop") || indexOf(id) > indexOf("writing")) return undefined;
+  if (id === "writing") return settings.writesWithin;
+  return BASE.plus(Duration.seconds(Math.ceil(TRIAL_EXPORTS * (maybe("trial")?.seconds ?? 0))));
+}

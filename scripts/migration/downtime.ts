@@ -1,0 +1,30 @@
+/** Declares the planned downtime of a migration step on its claim. */
+import type { Duration } from "../../contracts/units";
+import type { Held } from "../procedure/claims";
+
+export type DowntimeClaim = Pick<Held, "beginDowntime" | "endDowntime">;
+
+/**
+ * Call before every step: consecutive downtimes then have no gap, and the first step without one ends them.
+ * @param atMost undefined for a step during which the worker should run
+ */
+export async function declareDowntime(
+  claim: DowntimeClaim | undefined,
+  step: string,
+  atMost: Duration | undefined,
+): Promise<void> {
+  await (atMost ? claim?.beginDowntime(step, atMost) : claim?.endDowntime());
+}
+
+/** For a procedure that runs inside another: it declares downtime on the outer claim, and cannot end that claim. */
+export function borrowClaim(outer: DowntimeClaim | undefined): Held {
+  const endDowntime = async () => outer?.endDowntime();
+  return {
+    lost: new AbortController().signal,
+    beginDowntime: async (step, atMost) => outer?.beginDowntime(step, atMost),
+    endDowntime,
+    release: endDowntime,
+    rest: endDowntime,
+    abandon: endDowntime,
+  };
+}
