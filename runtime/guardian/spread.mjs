@@ -11,8 +11,13 @@ import { NomadJobs } from "./nomad-jobs.mjs";
  * @property {readonly string[]} ids jobs with more than one copy
  * @property {number} lookIntervalMs no two looks are closer
  * @property {number} settledMs for so long they are together before one is moved: a node that has just come back may go again
- * @property {number} longestPauseMs between tries that did not help; the first pause is settledMs, and each is twice as long
+ * @property {number} longestPauseMs the period in which at most MAX_MOVES replicas of a job are stopped
  */
+
+/** Nomad may place the replacement on the same node, as it does when the other is full. More attempts only cost capacity. */
+const MAX_MOVES = 3;
+/** Each further move in a period waits this many times longer than the one before. */
+const BACKOFF = 4;
 
 export class Spread {
   /**
@@ -26,8 +31,10 @@ export class Spread {
     this.busy = busy;
     this.now = now;
     this.log = log;
-    /** When a copy may be moved, and how long the next pause is, by job. @type {Map<string, { dueAt: number, pauseMs: number }>} */
+    /** Since when a replica could be moved, by job. @type {Map<string, number>} */
     this.together = new Map();
+    /** Times of recent moves, by job. They outlast `together`, which every pending replacement resets. @type {Map<string, number[]>} */
+    this.attempts = new Map();
     /** Copies that were moved, by job. @type {Map<string, number>} */
     this.moves = new Map(settings.ids.map((id) => [id, 0]));
     this.look = looks(settings.ids, settings.lookIntervalMs, now, (id) => this.lookAt(id));
@@ -40,14 +47,17 @@ export class Spread {
       if (!copy) return void this.together.delete(id);
       const { settledMs, longestPauseMs } = this.settings;
       const now = this.now();
-      const known = this.together.get(id) ?? { dueAt: now + settledMs, pauseMs: settledMs };
-      this.together.set(id, known);
-      if (now < known.dueAt || (await this.busy())) return;
-      known.pauseMs = Math.min(2 * known.pauseMs, longestPauseMs);
-      known.dueAt = now + known.pauseMs;
+      const since = this.together.get(id) ?? now;
+      this.together.set(id, since);
+      const attempts = (this.attempts.get(id) ?? []).filter((at) => now - at < longestPauseMs);
+      if (attempts.length >= MAX_MOVES || now - since < settledMs * BACKOFF ** attempts.length || (await this.busy())) return;
+      // Counted first: a request that times out may still have stopped the replica.
+      this.attempts.set(id, [...attempts, now]);
+      this.together.delete(id);
       await this.nomad.stop(copy.ID);
       this.moves.set(id, (this.moves.get(id) ?? 0) + 1);
       this.log("info", `${id}: all copies ran on ${copy.NodeName}, so its loss would have taken the service away; ${copy.ID.slice(0, 8)} is stopped there, and placed anew`);
+      if (attempts.length + 1 === MAX_MOVES) this.log("warning", `${id}: rebalancing pauses after ${MAX_MOVES} moves, so its replicas may stay on one node. Fix: free CPU or memory on the other node`);
     } catch (error) {
       this.log("warning", `${id}: whether its copies are spread cannot be seen or mended: ${describe(error)}`);
     }
