@@ -1,9 +1,20 @@
 /** The recovery drill: what it waits for, when it fails, and that it heals all it breaks. */
+import { Duration } from "../../contracts/units";
+import { AlertSink } from "../../lab/doubles/exchange/alerts";
 import { drillCommand } from "../../scripts/drill/command";
-import { recovered, runCell, type RecoveryLook, type RecoveryScene } from "../../scripts/drill/recovery/cell";
-import { quickCells } from "../../scripts/drill/recovery/table";
+import {
+  recovered,
+  runCell,
+  wasSilent,
+  type RecoveryLook,
+  type RecoveryScene,
+} from "../../scripts/drill/recovery/cell";
+import { measurePaging, receivedSchema } from "../../scripts/drill/recovery/paging";
+import { measureNotServing } from "../../scripts/drill/recovery/serving";
+import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, sampleCells } from "../../scripts/drill/recovery/table";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
+import { double } from "../guardian/doubles";
 
 const SECOND = 1_000;
 
@@ -13,6 +24,12 @@ class LabDouble implements RecoveryScene {
   broken = false;
   backAt = -Infinity;
   twoMs = 0;
+  noneMs = 0;
+  notServingMs = 0;
+  brokenAt = Infinity;
+  pagesAfterMs = 15 * SECOND;
+  heartbeat: "steady" | "withheld" | "never" = "steady";
+  readonly deadManInterval = Duration.seconds(60);
   readonly done: string[] = [];
   constructor(private readonly comesBackAfterMs: number) {}
 
@@ -29,6 +46,7 @@ class LabDouble implements RecoveryScene {
   };
   takeAway = async ({ id }: { readonly id: string }): Promise<void> => {
     this.broken = true;
+    this.brokenAt = this.time;
     this.done.push(`take away ${id}`);
   };
   bringBack = async (): Promise<void> => {
@@ -37,7 +55,26 @@ class LabDouble implements RecoveryScene {
     this.done.push("bring back");
   };
   traffic = async () => [];
-  workers = async () => ({ twoMs: this.twoMs, noneMs: 0 });
+  workers = async () => ({ twoMs: this.twoMs, noneMs: this.noneMs });
+  notServing = async () => this.notServingMs;
+  wallNow = this.now;
+  received = async () => {
+    const pagedAt = this.brokenAt + this.pagesAfterMs;
+    const endedAt = this.broken ? Infinity : this.backAt;
+    const alerts = [
+      { at: pagedAt, body: { kind: "outage", severity: "critical", causes: "vault" } },
+      {
+        at: Math.max(pagedAt, endedAt + this.comesBackAfterMs + 15 * SECOND),
+        body: { kind: "outage", severity: "info" },
+      },
+    ];
+    const beats = Array.from({ length: this.time / (30 * SECOND) + 1 }, (_, index) => ({ at: index * 30 * SECOND }));
+    const withheld = beats.filter(({ at }) => at < this.brokenAt || at > endedAt);
+    return {
+      alerts: alerts.filter(({ at }) => at <= this.time),
+      heartbeats: { steady: beats, withheld, never: [] }[this.heartbeat],
+    };
+  };
 }
 
 const [vault] = quickCells();
@@ -85,8 +122,96 @@ test("a lab that is not well is not drilled", async () => {
   expect(lab.done).toEqual([]);
 });
 
+test("a sample has every fault once and every moment, also without a tailnet, and depends only on its seed", () => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const cells = sampleCells(seed);
+    expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
+    expect(new Set(cells.filter(({ fault }) => !fault.tailnet).map(({ moment }) => moment))).toEqual(
+      new Set(RECOVERY_MOMENTS),
+    );
+    expect(sampleCells(seed)).toEqual(cells);
+    expect(sampleCells(seed + 1)).not.toEqual(cells);
+  }
+});
+
+describe("paging", () => {
+  const run = (lab: Partial<LabDouble>) => runCell(sampleCells(1)[0], Object.assign(new LabDouble(0), lab));
+
+  test.each([
+    [5, 20],
+    [33, 33],
+    [68, 65],
+  ])(
+    "a fault that pages after %d s is held for %d s, and its resolution is awaited",
+    async (afterSeconds, lastsSeconds) => {
+      expect(await run({ pagesAfterMs: afterSeconds * SECOND })).toMatchObject({
+        lastsSeconds,
+        page: { afterSeconds },
+        causes: ["vault"],
+        resolutions: 1,
+        longestHeartbeatGapSeconds: 30,
+      });
+    },
+  );
+
+  test.each<[Partial<LabDouble>, boolean]>([
+    [{ noneMs: 60_000 }, true],
+    [{ notServingMs: 60_000 }, true],
+    [{ noneMs: 60_000, pagesAfterMs: 60_001 }, true],
+    [{ noneMs: 60_000, heartbeat: "never" }, true],
+    [{ noneMs: 60_000, pagesAfterMs: 60_000 }, false],
+    [{ noneMs: 60_000, heartbeat: "withheld" }, false],
+    [{ noneMs: 59_000 }, false],
+  ])("%j: silent is %s", async (lab, silent) => {
+    expect(wasSilent(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
+  });
+
+  test("the receiver's record: neither a warning nor the late alert of an earlier fault is the page", async () => {
+    const sink = new AlertSink();
+    const bodies = [
+      { severity: "critical", at: new Date(0).toISOString(), causes: "vault" },
+      "plain text",
+      { severity: "warning" },
+      { kind: "outage", severity: "critical", causes: "consul node:server-1" },
+    ];
+    for (const [index, body] of bodies.entries())
+      await sink.answer(
+        new Request("http://sink/alerts", { method: "POST", body: JSON.stringify(body) }),
+        "test",
+        (index + 1) * SECOND,
+      );
+    await sink.answer(new Request("http://sink/heartbeat"), "test", 0);
+    await sink.answer(new Request("http://sink/heartbeat?of=backup"), "test", 5 * SECOND);
+    const received = receivedSchema.parse(
+      await (await sink.answer(new Request("http://sink/lab/alerts"), "test", 0)).json(),
+    );
+    expect(measurePaging(received, SECOND, 9 * SECOND, Duration.seconds(60))).toMatchObject({
+      page: { afterSeconds: 3 },
+      causes: ["consul", "node:server-1"],
+      longestHeartbeatGapSeconds: 9,
+      unresolved: true,
+    });
+  });
+
+  test("serving is stopped only while every gateway fails", async () => {
+    let time = 0;
+    const stop = new AbortController();
+    const down = await double(() => ({ status: 503 }));
+    const flaky = await double(() => ({ status: [2_000, 6_000, 8_000].includes(time) ? 500 : 200 }));
+    const wait = async (ms: number): Promise<void> => {
+      time += ms;
+      if (time > 12_000) stop.abort();
+    };
+    try {
+      expect(await measureNotServing([down.url, flaky.url], "t", stop.signal, { now: () => time, wait })).toBe(4_000);
+    } finally {
+      await Promise.all([down.close(), flaky.close()]);
+    }
+  });
+});
+
 describe("the command", () => {
-  async function call(comesBackAfterMs: number, args: readonly string[]) {
+  async function call(comesBackAfterMs: number, args: readonly string[], lab: Partial<LabDouble> = {}) {
     const [written, complained]: string[][] = [[], []];
     const before = process.exitCode;
     const closed: boolean[] = [];
@@ -94,7 +219,10 @@ describe("the command", () => {
       variables: { GVFX_ENV: "lab" },
       write: (text) => written.push(text),
       complain: (text) => complained.push(text),
-      recovery: async () => ({ scene: new LabDouble(comesBackAfterMs), close: async () => void closed.push(true) }),
+      recovery: async () => ({
+        scene: Object.assign(new LabDouble(comesBackAfterMs), lab),
+        close: async () => void closed.push(true),
+      }),
     });
     try {
       await parsed(command, ["recovery", ...args], (text) => complained.push(text));
@@ -110,6 +238,27 @@ describe("the command", () => {
     const said = await call(20 * SECOND, args);
     expectTranscript("drill recovery", args, said);
     expect(said.status).toBe(0);
+  });
+
+  test("runs the sample of seed 1 by default, and --faults repeats its cells", async () => {
+    const cells = async (...args: string[]) => {
+      const { results } = JSON.parse((await call(0, ["--json", ...args])).written) as {
+        results: { fault: string; moment: string }[];
+      };
+      return results.map(({ fault, moment }) => [fault, moment]);
+    };
+    const all = await cells();
+    expect(all).toEqual(sampleCells(1).map(({ fault, moment }) => [fault.id, moment.id]));
+    expect(await cells("--seed", "1", "--faults", "node,consul")).toEqual(
+      all.filter(([fault]) => ["node", "consul"].includes(fault)),
+    );
+  });
+
+  test("planted: a silent outage fails the drill although everything recovers", async () => {
+    const args = ["--seed", "1", "--faults", "consul"];
+    const said = await call(0, args, { noneMs: 70_000, pagesAfterMs: Infinity });
+    expectTranscript("drill recovery", args, said, [], "silent outage");
+    expect(said.status).toBe(1);
   });
 
   test("planted: a fault that needs a hand ends the drill, since it would distort the next results", async () => {

@@ -197,7 +197,7 @@ export async function openLabScene(
   return { scene, workers, close, engineVersion: engineVersion.trim() };
 }
 
-function published(machine: Machine, port: number): string {
+export function published(machine: Machine, port: number): string {
   const address = publishedAddress(machine, port);
   if (!address)
     throw new Error(

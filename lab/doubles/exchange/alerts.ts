@@ -9,6 +9,8 @@ interface Kept {
   readonly at: string;
   readonly method: string;
   readonly source: string;
+  /** Tells the backup's heartbeat, `?of=backup`, from the guardian's. */
+  readonly of?: string;
   /** Whether a token came along; never which. */
   readonly authorized: boolean;
   readonly body: unknown;
@@ -41,6 +43,7 @@ async function keep(list: Kept[], request: Request, source: string, nowMs: numbe
     at: new Date(nowMs).toISOString(),
     method: request.method,
     source,
+    of: new URL(request.url).searchParams.get("of") ?? undefined,
     authorized: request.headers.has("authorization"),
     body: parsed(text),
   });

@@ -4,16 +4,17 @@ import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Framed } from "../../command/frame";
-import { list, someOf } from "../../command/options";
+import { list, someOf, whole } from "../../command/options";
 import { STATUS } from "../../command/status";
 import { labOf } from "../../systems/doors";
 import { Interrupted } from "../scene";
-import { recovered, runCell, WELL_WITHIN, type RecoveryResult } from "./cell";
+import { PAGE_WITHIN, recovered, runCell, wasSilent, WELL_WITHIN, type RecoveryResult } from "./cell";
 import { openRecovery } from "./lab";
-import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, type RecoveryCell } from "./table";
+import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, sampleCells, type RecoveryCell } from "./table";
 
 interface RecoveryFlags {
   readonly quick: boolean;
+  readonly seed?: number;
   readonly faults: readonly string[];
   readonly moments: readonly string[];
   readonly lasts: readonly Duration[];
@@ -22,6 +23,7 @@ interface RecoveryFlags {
 const FAULTS = RECOVERY_FAULTS.map(({ id }) => id);
 const MOMENTS = RECOVERY_MOMENTS.map(({ id }) => id);
 const LASTS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)];
+const DEFAULT_SEED = 1;
 const FOLDER = ".gvfx/lab/recovery";
 
 /** @param open the lab that is drilled. @default the lab of this machine */
@@ -29,9 +31,14 @@ export function registerRecovery(drill: Command, run: Framed, open: typeof openR
   drill
     .command("recovery")
     .description(
-      "break each part at each moment, and check that all runs again by itself within two minutes of the fault's end",
+      "break each part, measure the time to page, and check that all runs again by itself within two minutes of the fault's end",
     )
     .option("--quick", "only twelve runs, each fault at its worst moment", false)
+    .addOption(
+      new Option("--seed <number>", "a sample with every fault once and every moment at least once")
+        .argParser(whole)
+        .conflicts(["quick", "moments", "lasts"]),
+    )
     .addOption(
       new Option("--faults <ids>", "some of the faults below")
         .argParser(someOf("fault", FAULTS))
@@ -57,13 +64,21 @@ ${RECOVERY_FAULTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n"
 Moments, by what happens when the fault begins:
 ${RECOVERY_MOMENTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
 
+Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fault until it has paged: 20 to 65 s.
+--seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
+
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${FOLDER}.
-Exit status: 0 when all was well within ${WELL_WITHIN} each time, and two workers never ran at once; 1 when not; ${STATUS.interrupted} when it was interrupted.`,
+Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 when not; ${STATUS.interrupted} when it was interrupted.`,
     )
     .action(
-      run(async ({ env, answer, json, write, signal }, flags: RecoveryFlags) => {
+      run(async ({ env, answer, json, write, signal }, flags: RecoveryFlags, command: Command) => {
         const lab = labOf(env);
-        const cells = (flags.quick ? quickCells() : cellsOf(flags)).filter(
+        const selected = ["quick", "faults", "moments", "lasts"].some(
+          (name) => command.getOptionValueSource(name) === "cli",
+        );
+        const seed = flags.seed ?? (selected ? undefined : DEFAULT_SEED);
+        const startedAt = new Date();
+        const cells = (flags.quick ? quickCells() : cellsOf({ ...flags, seed })).filter(
           ({ fault }) => lab.tailnet || !fault.tailnet,
         );
         const say = json ? (): undefined => undefined : write;
@@ -72,10 +87,10 @@ Exit status: 0 when all was well within ${WELL_WITHIN} each time, and two worker
         try {
           for (const [index, cell] of cells.entries()) {
             say(
-              `\n${index + 1}/${cells.length} ${cell.fault.title} away for ${cell.lasts}, during ${cell.moment.title}`,
+              `\n${index + 1}/${cells.length} ${cell.fault.title} away for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
             );
             results.push(await runCell(cell, scene));
-            keep(results);
+            keep(results, seed, startedAt);
             say(outcome(results.at(-1)!));
             // The next run would be judged by what this one left broken.
             if (results.at(-1)!.wellAfterSeconds === null) break;
@@ -85,14 +100,15 @@ Exit status: 0 when all was well within ${WELL_WITHIN} each time, and two worker
         } finally {
           await close();
         }
-        const all = results.length === cells.length && results.every(recovered);
-        answer({ passed: all, results }, () => `\n${recoveryTable(results)}`);
+        const all = results.length === cells.length && results.every(recovered) && !results.some(wasSilent);
+        answer({ passed: all, seed, results }, () => `\n${recoveryTable(results)}`);
         return signal.aborted ? STATUS.interrupted : all ? STATUS.well : STATUS.notWell;
       }),
     );
 }
 
-function cellsOf({ faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
+function cellsOf({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
+  if (seed !== undefined) return sampleCells(seed).filter(({ fault }) => faults.includes(fault.id));
   return lasts.flatMap((time) =>
     RECOVERY_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
       RECOVERY_MOMENTS.filter(({ id }) => moments.includes(id)).map((moment) => ({ fault, moment, lasts: time })),
@@ -100,23 +116,36 @@ function cellsOf({ faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
   );
 }
 
-function keep(results: readonly RecoveryResult[]): void {
+/** A sample also gets a file of its own, which a rerun of some of its cells does not overwrite. */
+function keep(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
   mkdirSync(FOLDER, { recursive: true });
-  writeFileSync(join(FOLDER, "newest.json"), `${JSON.stringify({ version: 1, results }, null, 2)}\n`);
+  const text = `${JSON.stringify({ version: 1, seed, results }, null, 2)}\n`;
+  writeFileSync(join(FOLDER, "newest.json"), text);
+  if (seed !== undefined)
+    writeFileSync(join(FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
 }
 
-function outcome({ wellAfterSeconds, twoWorkersMs, problems }: RecoveryResult): string {
+function outcome(result: RecoveryResult): string {
+  const { wellAfterSeconds, twoWorkersMs, problems } = result;
   const workers = twoWorkersMs > 0 ? `; TWO WORKERS for ${twoWorkersMs} ms` : "";
-  return wellAfterSeconds === null
-    ? `needs a hand: ${problems.join("; ")}${workers}`
-    : `all well ${wellAfterSeconds} s after its end${workers}`;
+  const recovery =
+    wellAfterSeconds === null ? `needs a hand: ${problems.join("; ")}` : `all well ${wellAfterSeconds} s after its end`;
+  return `${recovery}${workers}; time to page: ${formatPage(result)}`;
+}
+
+function formatPage(result: RecoveryResult): string {
+  const page = result.page ? `${result.page.afterSeconds} s (${result.page.kind})` : "no page";
+  if (wasSilent(result)) return `${page}, SILENT OUTAGE`;
+  if (RECOVERY_FAULTS.some(({ id, stopsReceiver }) => id === result.fault && stopsReceiver))
+    return `${page}, the receiver was down too`;
+  return result.heartbeatWithheld ? `${page}, heartbeat withheld` : page;
 }
 
 /** Markdown, for docs and for people. */
 export function recoveryTable(results: readonly RecoveryResult[]): string {
   return [
-    "| away | for | during | all well after | last to come back | two workers | no worker | failed requests |",
-    "|---|---|---|---|---|---|---|---|",
+    "| away | for | during | all well after | last to come back | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",
+    "|---|---|---|---|---|---|---|---|---|---|---|---|---|",
     ...results.map((it) => {
       const last = Object.entries(it.away).sort(([, a], [, b]) => b - a)[0];
       const cells = [
@@ -128,6 +157,11 @@ export function recoveryTable(results: readonly RecoveryResult[]): string {
         `${it.twoWorkersMs} ms`,
         `${(it.noWorkerMs / 1_000).toFixed(1)} s`,
         `${it.requests.failed} of ${it.requests.sent}`,
+        `${Math.round(it.notServingMs / 1_000)} s`,
+        formatPage(it),
+        it.causes.join(" ") || "none",
+        it.resolutions,
+        it.longestHeartbeatGapSeconds === null ? "not measured" : `${it.longestHeartbeatGapSeconds} s`,
       ];
       return `| ${cells.join(" | ")} |`;
     }),

@@ -8,12 +8,15 @@ import { startLoad } from "../../lab/load/generator";
 import { collectStatus } from "../../lab/status/collect";
 import { Engine } from "../../systems/docker";
 import { doorTo } from "../../systems/doors";
+import { json, request } from "../../systems/http";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { secretValue } from "../../systems/secrets";
-import { openLabScene } from "../lab-scene";
+import { openLabScene, published } from "../lab-scene";
 import { original, withVersion } from "../job-variants";
-import type { RecoveryScene } from "./cell";
+import { WELL_WITHIN, type RecoveryScene } from "./cell";
+import { receivedSchema } from "./paging";
+import { measureNotServing } from "./serving";
 import type { RecoveryFault } from "./table";
 
 /** Of each node's gateway: enough to see a gap of a second. */
@@ -31,6 +34,11 @@ export async function openRecovery(
   const engine = new Engine();
   const machines = labMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
+  const receiver = published(
+    machines.find(({ role }) => role === "exchange")!,
+    lab.exchange.alertsPort,
+  );
+  const gateways = nodes.map((node) => published(node, env.ports.api));
   const breaker = labBreaker(env, lab, engine);
   const token = await secretValue(doorTo(env), "API_TOKEN");
   const { scene, close, workers } = await openLabScene(env, lab, { signal, say });
@@ -50,6 +58,18 @@ export async function openRecovery(
         .map(({ name }) => name);
     });
   const other = nodeWithoutData(env).name;
+  /** For requests to machines that may still be starting after a fault. */
+  const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
+    const deadline = scene.now() + WELL_WITHIN.milliseconds;
+    for (;;) {
+      try {
+        return await send();
+      } catch (error) {
+        if (scene.now() > deadline) throw error;
+        await scene.wait(Duration.seconds(1));
+      }
+    }
+  };
 
   return {
     scene: {
@@ -57,6 +77,13 @@ export async function openRecovery(
       wait: scene.wait,
       say,
       workers,
+      wallNow: Date.now,
+      deadManInterval: env.alerts.deadManInterval,
+      received: async () =>
+        receivedSchema.parse(
+          json(await whenReachable(() => request(`${receiver}/lab/alerts`)), "the lab's alert receiver"),
+        ),
+      notServing: (ends) => measureNotServing(gateways, token, ends),
       look: async () => {
         const { jobs, problems } = await collectStatus(env, lab, { engine });
         const deploys = await deploying(operator, jobs);
@@ -77,7 +104,7 @@ export async function openRecovery(
         if (!("drains" in moment)) return async () => undefined;
         await operator.drain(other);
         say(`${other} is drained`);
-        return () => operator.open(other);
+        return () => whenReachable(() => operator.open(other));
       },
       takeAway: async (fault) => {
         broken = await breaker.break(fault.action, names(fault), {}, say);

@@ -1,6 +1,7 @@
 /** What is taken away, and at which moment: the rows and columns of the recovery drill. */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
+import { Random } from "../../data/dataset/random";
 import type { Action } from "../../lab/break/breaker";
 import { CONSUL, NOMAD_SERVERS } from "../../lab/break/targets";
 
@@ -16,6 +17,8 @@ export interface RecoveryFault {
   readonly tailnet?: true;
   /** Nomad accepts no job during the fault, so the moment's operation begins just before it. @default false */
   readonly stopsNomad?: true;
+  /** The lab's alert receiver is on the same machine, so no page can arrive during the fault. @default false */
+  readonly stopsReceiver?: true;
 }
 
 export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
@@ -26,7 +29,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
   { id: "minio", title: "MinIO", action: "pause", at: [JOBS.objectstore] },
   { id: "convex", title: "Convex", action: "pause", at: [JOBS.convex] },
   { id: "registry", title: "the registry", action: "stop", at: ["registry"] },
-  { id: "exchange", title: "the exchange", action: "stop", at: ["exchange"] },
+  { id: "exchange", title: "the exchange", action: "stop", at: ["exchange"], stopsReceiver: true },
   { id: "engine", title: "the data node's container engine", action: "crash-engine", at: [{ role: "data-node" }] },
   { id: "node", title: "the other app node", action: "kill", at: [{ role: "other-node" }] },
   { id: "data-node", title: "the data node", action: "kill", at: [{ role: "data-node" }] },
@@ -96,6 +99,8 @@ export interface RecoveryCell {
   readonly fault: RecoveryFault;
   readonly moment: RecoveryMoment;
   readonly lasts: Duration;
+  /** Without a page after `lasts`, the fault is held until one comes, up to this long in all. @default lasts */
+  readonly atMost?: Duration;
 }
 
 const SHORT = Duration.seconds(20);
@@ -117,6 +122,20 @@ const QUICK: readonly (readonly [fault: string, moment: RecoveryMoment["id"], la
   ["node", "steady", SHORT],
   ["power", "steady", SHORT],
 ];
+
+/** Just past the minute within which an outage must page. */
+const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
+
+/** Every fault once. Moments are drawn without replacement, so a lab without the tailnet's faults also gets each of them. */
+export function sampleCells(seed: number): RecoveryCell[] {
+  const random = new Random(seed);
+  const undrawn: RecoveryMoment[] = [];
+  return RECOVERY_FAULTS.map((fault) => {
+    if (undrawn.length === 0) undrawn.push(...RECOVERY_MOMENTS);
+    const [moment] = undrawn.splice(random.below(undrawn.length), 1);
+    return { fault, moment, lasts: SHORT, atMost: fault.stopsReceiver ? undefined : PAST_THE_PAGE_LIMIT };
+  });
+}
 
 export const quickCells = (): RecoveryCell[] =>
   QUICK.map(([fault, moment, lasts]) => ({

@@ -1,0 +1,63 @@
+/** What the lab's alert receiver got during a cell: the page, its resolution and the heartbeat. */
+import { z } from "zod";
+import type { Duration } from "../../../contracts/units";
+
+const time = z.iso.datetime().transform((text) => Date.parse(text));
+const alertSchema = z
+  .object({ at: time, kind: z.string(), severity: z.string(), summary: z.string(), causes: z.string() })
+  .partial();
+
+/** The response to GET /lab/alerts, with times in milliseconds since 1970. */
+export const receivedSchema = z.object({
+  alerts: z.array(z.object({ at: time, body: alertSchema.catch({}) })),
+  // The backup's heartbeats name their sender, and would hide the guardian's silence.
+  heartbeats: z
+    .array(z.object({ at: time, of: z.string().optional() }))
+    .transform((beats) => beats.filter(({ of }) => of === undefined)),
+});
+export type Received = z.output<typeof receivedSchema>;
+
+export interface Paging {
+  /** The first critical alert, in seconds from the start of the fault; null when none came. */
+  readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
+  /** Ids of the causes that critical alerts named, in order. */
+  readonly causes: readonly string[];
+  readonly resolutions: number;
+  /** Null when no heartbeat from before the fault is on record: silence then proves nothing. */
+  readonly longestHeartbeatGapSeconds: number | null;
+  /** The gap was long enough for a dead man's switch to page. */
+  readonly heartbeatWithheld: boolean;
+}
+
+/** Kinds of alert that the guardian resolves when the platform has recovered. */
+const OUTAGE_KINDS = ["outage", "one-worker"];
+
+/** Rounded up, so that a late page is never reported as on time. */
+const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
+
+/** @param from start of the fault, and `to` the end of the observation, in milliseconds since 1970 */
+export function measurePaging(
+  { alerts, heartbeats }: Received,
+  from: number,
+  to: number,
+  deadManInterval: Duration,
+): Paging & { readonly unresolved: boolean } {
+  // An alert that was raised earlier and delivered late belongs to another fault.
+  const raised = alerts.filter(({ at, body }) => Math.min(at, body.at ?? at) >= from);
+  const critical = raised.filter(({ body }) => body.severity === "critical");
+  const outages = raised.filter(({ body }) => OUTAGE_KINDS.includes(body.kind ?? "") && body.severity !== "warning");
+  const [first] = critical;
+  const baseline = heartbeats.findLastIndex(({ at }) => at <= from && from - at <= deadManInterval.milliseconds);
+  const beats = [...heartbeats.slice(baseline).map(({ at }) => at), to];
+  const gap = baseline < 0 ? null : toSeconds(Math.max(...beats.slice(1).map((at, index) => at - beats[index])));
+  return {
+    page: first
+      ? { afterSeconds: toSeconds(first.at - from), kind: first.body.kind ?? "", summary: first.body.summary ?? "" }
+      : null,
+    causes: [...new Set(critical.flatMap(({ body }) => body.causes?.match(/\S+/g) ?? []))],
+    resolutions: outages.filter(({ body }) => body.severity === "info").length,
+    longestHeartbeatGapSeconds: gap,
+    heartbeatWithheld: gap !== null && gap > deadManInterval.seconds,
+    unresolved: outages.at(-1)?.body.severity === "critical",
+  };
+}

@@ -1,0 +1,39 @@
+/** Measures for how long no gateway serves the API. */
+import { setTimeout as pause } from "node:timers/promises";
+import { Duration } from "../../../contracts/units";
+import { request } from "../../systems/http";
+
+/** Unlike most of the app's routes, it fails when its store does. */
+const PATH = "/data-sources/status";
+/** Fine enough for a limit of a minute. */
+const PROBE_EVERY = Duration.seconds(2);
+/** A gateway tries another replica after two seconds. */
+const ANSWER_TIMEOUT = Duration.seconds(5);
+
+/** Probes until `signal` aborts. @returns the longest time in which every probe failed, in milliseconds */
+export async function measureNotServing(
+  gateways: readonly string[],
+  token: string,
+  signal: AbortSignal,
+  { now, wait } = { now: (): number => performance.now(), wait: (ms: number): Promise<void> => pause(ms) },
+): Promise<number> {
+  const probe = async (gateway: string): Promise<void> => {
+    const headers = { authorization: `Bearer ${token}` };
+    const { status } = await request(gateway + PATH, { headers, answerTimeout: ANSWER_TIMEOUT });
+    if (status !== 200) throw new Error(`${gateway} answered ${status}`);
+  };
+  let longest = 0;
+  let downSince: number | undefined;
+  while (!signal.aborted) {
+    const sentAt = now();
+    const served = await Promise.any(gateways.map(probe)).then(
+      () => true,
+      () => false,
+    );
+    if (!served) downSince ??= sentAt;
+    if (downSince !== undefined) longest = Math.max(longest, now() - downSince);
+    if (served) downSince = undefined;
+    await wait(PROBE_EVERY.milliseconds);
+  }
+  return Math.round(longest);
+}
