@@ -18,6 +18,7 @@ const runSchema = z.object({
   instance: z.string().optional(),
   last_tick_at: z.string().nullish(),
   max_pause_ms: z.number().optional(),
+  waiting: z.object({ instance: z.string(), from: z.string(), to: z.string() }).optional(),
 });
 /** One worker may see a book both by REST and in the stream, and writes both; by the same way and twice, there were two. */
 const BOOK_KEY = ["pair", "captured_at", "source"] as const;

@@ -113,7 +113,7 @@ test("a killed worker: its runs hold the next one up until they are ended; then 
   expect(new Set(trades).size).toBe(Math.max(...trades) - Math.min(...trades) + 1);
 });
 
-test("two workers at once are seen", async () => {
+test("a second worker starts no run beside the first one's, and the lab still sees both", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const [first, second] = [new Worker(store, "a", clock), new Worker(store, "b", clock)];
@@ -126,7 +126,21 @@ test("two workers at once are seen", async () => {
   expect(overlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances])).toEqual(
     expect.arrayContaining(FEED_NAMES.map((feed) => [feed, ["a", "b"]])),
   );
+  expect(duplicateRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
   expect(duplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
+});
+
+test("a worker whose start of a run was stored but not answered does not lock itself out", async () => {
+  const store = new MemoryStore();
+  const mutation = store.mutation.bind(store);
+  jest.spyOn(store, "mutation").mockImplementationOnce(async (path, args) => {
+    await mutation(path, args);
+    throw new Error("timed out");
+  });
+  const worker = new Worker(store, "a", clockAt());
+  await worker.run(5);
+  expect(store.mutations[0]).toBe("ingestion_runs:startIfIdle");
+  expect([worker.ingestion.mayAsk, runsOf(store).length]).toEqual([true, FEED_NAMES.length]);
 });
 
 test("a store that is away for a minute loses no trade, and no order book is written twice", async () => {

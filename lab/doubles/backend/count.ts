@@ -21,6 +21,8 @@ export interface IngestionRun {
   readonly last_tick_at?: string | null;
   /** Longest time without progress inside the run, milliseconds. */
   readonly max_pause_ms?: number;
+  /** Another worker that was alive, and ingested the stream, while this run held the lock. */
+  readonly waiting?: { readonly instance: string; readonly from: string; readonly to: string };
 }
 
 /** A time during which an instance ingested a series (source, feed, pair). */
@@ -62,10 +64,17 @@ function endOf({ status, started_at, finished_at, last_tick_at }: IngestionRun):
   return Number.isFinite(finished) ? finished : Date.parse(started_at);
 }
 
+/** A run, and the time that another worker waited for it as a run of that worker. */
+function withWaitingWorker(run: IngestionRun): IngestionRun[] {
+  if (!run.waiting) return [run];
+  const { instance, from, to } = run.waiting;
+  return [run, { ...run, instance, started_at: from, finished_at: to, last_tick_at: to, max_pause_ms: 0 }];
+}
+
 /** Stretches by series, each in order of its beginning. Runs whose start cannot be read are left out. */
 function stretches(runs: readonly IngestionRun[]): Map<string, Stretch[]> {
   const bySeries = new Map<string, Stretch[]>();
-  for (const run of runs) {
+  for (const run of runs.flatMap(withWaitingWorker)) {
     const from = Date.parse(run.started_at);
     if (!Number.isFinite(from)) continue;
     const series = seriesOf(run);

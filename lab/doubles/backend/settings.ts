@@ -35,6 +35,7 @@ export interface BackendSettings {
     readonly reconnectMaxMs: number;
   };
   readonly rlService: { readonly url: string; readonly timeoutMs: number };
+  readonly monitorIntervalMinutes: number;
   readonly runTimeoutMinutes: number;
   readonly backfillBatches: number;
   readonly opsReadTimeoutMs: number;
@@ -119,6 +120,7 @@ export function backendSettings(service: "api" | "worker", env: ProcessEnv): Bac
       reconnectMaxMs: number("BINGX_WS_RECONNECT_MAX_MS", 30_000),
     },
     rlService: { url: text("RL_SERVICE_URL").replace(/\/$/, ""), timeoutMs: number("RL_SERVICE_TIMEOUT_MS") },
+    monitorIntervalMinutes: number("DATA_SOURCE_MONITOR_INTERVAL_MIN"),
     runTimeoutMinutes: number("INGESTION_RUN_TIMEOUT_MIN"),
     backfillBatches: number("DATA_GAP_HEAL_MAX_BATCHES"),
     opsReadTimeoutMs: number("OPS_READ_TIMEOUT_MS", 4_000),

@@ -39,6 +39,13 @@ export async function recordSeen(
   if (statuses.length > 0) await upsert(store, "data_source_status", statuses, ["pair", "source_type"]);
 }
 
+/** One pass of the app's data source monitor, for the source `trades` only: a new `updated_at`, the same `last_seen_at`. */
+export async function monitorSources(store: Store, pairs: readonly string[], nowMs: number): Promise<void> {
+  const updated_at = new Date(nowMs).toISOString();
+  const touched = pairs.map((pair) => ({ pair, source_type: "trades", updated_at }));
+  await upsert(store, "data_source_status", touched, ["pair", "source_type"]);
+}
+
 export function freshness(lastSeenAt: string | null, seconds: number, nowMs: number): "ok" | "stale" | "unavailable" {
   const last = lastSeenAt ? Date.parse(lastSeenAt) : Number.NaN;
   if (Number.isNaN(last)) return "unavailable";

@@ -35,6 +35,8 @@ const BACKEND_DEFAULTS: Values = {
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
   ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
+  // As in the lab's tuning: the guardian detects a second worker only if both have the same interval.
+  DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
   BINGX_WS_ENABLED: "true",
   // Never the real exchange, which the app takes when it is told nothing.
   BINGX_BASE_URL: "http://127.0.0.1:8080",

@@ -4,7 +4,7 @@ import { writeRows } from "../feeds";
 import { recordSeen } from "../sources";
 import type { Row, Store } from "../store";
 import { Pending } from "./pending";
-import { anotherRuns, RunWindow, WINDOW_MS } from "./run-window";
+import { RunWindow, WINDOW_MS } from "./run-window";
 
 /** As the app: after a write that failed, twice as long each time. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
@@ -94,10 +94,6 @@ export class Ingestion {
       await this.prepare(this.store);
       this.prepared = true;
     }
-    if (!this.mayAsk) {
-      this.mayAsk = !(await anotherRuns(this.store, this.instance, this.now() - this.runTimeoutMs));
-      if (!this.mayAsk) this.log("a run of another worker counts as running: nothing is asked of the exchange");
-    }
     const window = this.window;
     const results = await Promise.allSettled(
       this.pending.take().map(async ({ feed, rows }) => {
@@ -113,14 +109,15 @@ export class Ingestion {
     );
     const failed = results.find((result) => result.status === "rejected");
     if (failed) throw failed.reason;
-    if (this.unwritten.length > 0) {
+    if (this.unwritten.length > 0 || !this.mayAsk) {
       await recordSeen(this.store, this.seen, this.now());
       this.seen.clear();
     }
     while (this.unwritten.length > 0) {
-      await this.unwritten[0].persist(this.store);
+      await this.unwritten[0].persist(this.store, this.runTimeoutMs, this.now());
       this.unwritten.shift();
     }
-    await this.window.persist(this.store);
+    this.mayAsk = await this.window.persist(this.store, this.runTimeoutMs, this.now());
+    if (!this.mayAsk) this.log("a run of another worker counts as running: nothing is asked of the exchange");
   }
 }

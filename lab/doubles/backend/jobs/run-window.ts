@@ -2,17 +2,20 @@
  * This process's rows in ingestion_runs: one run for each feed, over all pairs, for
  * each stretch of ten seconds. A stretch begins where the one before ended. A run has
  * the time of its last progress: it shows when a killed worker really ended.
+ * As in the app, runs start through `startIfIdle`, so a second worker starts none while these run.
  */
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import { iso } from "../feeds";
-import { eq, rows, update, upsert, type Row, type Store } from "../store";
+import { eq, update, upsert, type Row, type Store } from "../store";
 
-/** 420 runs in ten minutes. The search for duplicates reads the newest 1,000, and must see ten minutes even of two workers. */
+/** 420 runs in ten minutes; the guardian reads the newest 1,000. */
 export const WINDOW_MS = 10_000;
 const TABLE = "ingestion_runs";
 /** Fields that the row of a run has from its insert on. By them an index finds the row again. */
 const KEY = ["id", "source_type", "started_at"];
+/** Its run locks the whole window. The app's cycle lock is left to backfills, since this worker is never idle. */
+const LOCK_FEED = FEED_NAMES[0];
 
 export class RunWindow {
   private readonly ids = new Map<Feed, string>(FEED_NAMES.map((feed) => [feed, randomUUID()]));
@@ -22,11 +25,13 @@ export class RunWindow {
   private longestPauseMs = 0;
   private endMs: number | undefined;
   private stored = false;
+  private locked = false;
+  private waitingSinceMs: number | undefined;
 
   /** @param carriedMs time of the last progress before this window, so a pause across its border shows */
   constructor(
     readonly instance: string,
-    readonly startMs: number,
+    public startMs: number,
     private readonly pairs: number,
     carriedMs = startMs,
   ) {
@@ -90,8 +95,37 @@ export class RunWindow {
     }));
   }
 
-  /** Writes the window: whole when it is new or has ended, otherwise only its marks. Safe to repeat. */
-  async persist(store: Store): Promise<void> {
+  /** Takes the lock. A refused worker notes itself on the holder's rows: the lab's evidence of two workers, which the app lacks. */
+  private async lock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
+    const started_at = iso(this.startMs);
+    const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
+      source_type: "bingx",
+      source_id: null,
+      feed: LOCK_FEED,
+      trigger: "schedule",
+      timeout_minutes: timeoutMs / 60_000,
+      started_at,
+    });
+    const responseWasLost = run.started_at === started_at && run.instance === undefined;
+    if (created || responseWasLost) {
+      this.ids.set(LOCK_FEED, String(run.id));
+      return true;
+    }
+    this.waitingSinceMs ??= this.startMs;
+    this.startMs = this.endMs ?? nowMs;
+    await update(store, TABLE, [eq("source_type", "bingx"), eq("started_at", run.started_at)], {
+      waiting: { instance: this.instance, from: iso(this.waitingSinceMs), to: iso(this.startMs) },
+    });
+    return false;
+  }
+
+  /**
+   * Writes the window: whole when it is new or has ended, otherwise only its marks. Safe to repeat.
+   * @returns false while another worker's run holds the lock
+   */
+  async persist(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
+    this.locked ||= await this.lock(store, timeoutMs, nowMs);
+    if (!this.locked) return false;
     if (this.stored && !this.ended) {
       await update(
         store,
@@ -99,23 +133,10 @@ export class RunWindow {
         [eq("source_type", "bingx"), eq("started_at", iso(this.startMs)), eq("instance", this.instance)],
         this.marks(),
       );
-      return;
+      return true;
     }
     await upsert(store, TABLE, this.rows(), KEY);
     this.stored = true;
+    return true;
   }
-}
-
-/**
- * Whether a run of another worker counts as running. The app waits for it up to INGESTION_RUN_TIMEOUT_MIN, and asks the
- * exchange for nothing meanwhile. Data from the stream is written all the same.
- */
-export async function anotherRuns(store: Store, instance: string, begunAfterMs: number): Promise<boolean> {
-  const running = await rows(store, TABLE, { filters: [eq("source_type", "bingx"), eq("status", "running")] });
-  return running.some(
-    (run) =>
-      (run.source_id ?? null) === null &&
-      run.instance !== instance &&
-      Date.parse(String(run.started_at)) > begunAfterMs,
-  );
 }

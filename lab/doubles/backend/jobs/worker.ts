@@ -6,6 +6,7 @@ import { Bingx } from "../bingx";
 import { CRASH_AFTER_MS, FaultyAnswers } from "../faults";
 import { backendSettings, instanceName } from "../settings";
 import { openStore } from "../open-store";
+import { monitorSources } from "../sources";
 import { Ingestion } from "./ingestion";
 import { metricsText } from "./metrics";
 import { RestCycle } from "./rest-cycle";
@@ -135,7 +136,12 @@ setInterval(() => {
   void step();
   ingestion.tick();
 }, settings.ingestIntervalMs);
-if (settings.sink === "convex") setInterval(() => void ingestion.flush(), settings.webSocket.flushMs);
+if (settings.sink === "convex") {
+  setInterval(() => void ingestion.flush(), settings.webSocket.flushMs);
+  setInterval(() => {
+    monitorSources(store, settings.pairs, Date.now()).catch((error) => log(`monitor failed: ${String(error)}`));
+  }, settings.monitorIntervalMinutes * 60_000);
+}
 if (job) {
   const named = ((url: string, init: RequestInit = {}) =>
     fetch(url, {
