@@ -5,13 +5,18 @@ import { program, type Judgement, type Verdict } from "./program";
 let api: Double;
 let killSwitch: { on: boolean; reason: string | undefined };
 let fails: boolean;
+let store: "healthy" | "unreadable" | "read-only";
 let told: string[];
 let guard: InstanceType<typeof program.OneWorker>;
 beforeEach(async () => {
   [killSwitch, fails, told] = [{ on: false, reason: undefined }, false, []];
+  store = "healthy";
   api = await double(({ method, path, body }) => {
     if (fails) return { status: 500 };
-    if (path === "/agent/config") return { status: 200, body: { id: "c1", kill_switch: killSwitch.on } };
+    if (store === "unreadable") return { status: 200, body: { id: "local-fallback", kill_switch: false } };
+    if (store === "read-only" && method === "POST") return { status: 500 };
+    if (path === "/agent/config")
+      return { status: 200, body: { id: "c1", kill_switch: killSwitch.on, kill_switch_reason: killSwitch.reason } };
     if (path === "/agents") return { status: 200, body: [{ id: "gold" }] };
     if (method !== "POST" || path !== "/agents/gold/kill-switch") return { status: 404 };
     const { enabled, reason } = JSON.parse(body) as { enabled: boolean; reason: string };
@@ -55,5 +60,38 @@ test("a switch that is on already keeps its reason", async () => {
 test("what could not be judged halts nobody", async () => {
   await guard.look(undefined, "nomad");
   await guard.look(judged("inconclusive"), "nomad");
-  expect(api.requests).toEqual([]);
+  await guard.look({ ...judged("fail"), value: null }, "nomad");
+  expect([posts(), told]).toEqual([0, []]);
+});
+
+describe("beside the app's circuit breaker", () => {
+  const BREAKER = "account_risk_circuit_breaker";
+  const clear = () => (killSwitch = { on: false, reason: undefined });
+  const steps = {
+    two: () => guard.look(judged("fail"), "nomad"),
+    one: () => guard.look(judged("pass"), "nomad"),
+    trip: () => (killSwitch = { on: true, reason: BREAKER }),
+    cooldown: () => killSwitch.reason === BREAKER && clear(),
+    clear,
+    restart: () => (guard = new program.OneWorker({ api: api.url, readTimeoutMs: 1_000 }, "token", () => undefined)),
+    unreadable: () => (store = "unreadable"),
+    readOnly: () => (store = "read-only"),
+    healthy: () => (store = "healthy"),
+  };
+
+  test.each([
+    ["trip two cooldown", true],
+    ["two trip two cooldown", true],
+    ["two one trip one cooldown", true],
+    ["two restart one trip one cooldown", true],
+    ["two unreadable one healthy trip one cooldown", true],
+    ["two trip readOnly one cooldown healthy one", true],
+    ["two clear two", true],
+    ["two one clear one", false],
+    ["two one clear one trip one cooldown", false],
+    ["trip one cooldown one", false],
+  ])("%s: halted is %s", async (sequence, halted) => {
+    for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
+    expect(killSwitch.on).toBe(halted);
+  });
 });

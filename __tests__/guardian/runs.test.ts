@@ -1,7 +1,7 @@
 import { CLOSED_SUMMARY } from "../../scripts/data/convex/runs";
 import { program, type Run } from "./program";
 
-const { duplicateRuns, failedRuns, unresolvedRetries, provesFreshness } = program;
+const { failedRuns, unresolvedRetries, provesFreshness } = program;
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
 const WINDOW = { now: NOW, windowMs: 600_000, timeoutMs: 1_800_000 };
@@ -16,43 +16,6 @@ const run = (from: number, to?: number, more: Partial<Run> = {}): Run => ({
   started_at: ago(from),
   finished_at: to === undefined ? null : ago(to),
   ...more,
-});
-const duplicates = (...runs: Run[]) => duplicateRuns(runs, WINDOW).length;
-
-describe("duplicate ingestion", () => {
-  test.each<[string, number, Run[]]>([
-    ["one after the other", 0, [run(300, 240), run(240, 180)]],
-    ["overlapping by a second", 1, [run(300, 239), run(240, 180)]],
-    ["a second one while the first is not finished: its worker may be dead", 0, [run(300), run(120, 60)]],
-    ["started at the same instant, both over at once", 1, [run(300, 300), run(300, 300)]],
-    ["three at once", 2, [run(300, 200), run(290, 200), run(280, 200)]],
-    ["inside a long one, after a short one in it", 2, [run(500, 100), run(400, 390), run(200, 190)]],
-    [
-      "other feeds, other sources, other accounts",
-      0,
-      [
-        run(300),
-        run(300, undefined, { feed: "trades" }),
-        run(300, undefined, { source_type: "news" }),
-        run(300, undefined, { source_id: "a" }),
-      ],
-    ],
-    ["the same run on two pages", 0, [run(300, 200, { id: "twice" }), run(300, 200, { id: "twice" })]],
-    ["in any order of rows", 1, [run(240, 180), run(300, 239)]],
-    ["a row without a time", 0, [run(300), run(200, 100, { started_at: "" })]],
-  ])("%s: %d", (_what, expected, runs) => expect(duplicates(...runs)).toBe(expected));
-
-  test("counts when the later one started inside the window, and not a moment earlier", () => {
-    expect(duplicates(run(700, 500), run(599, 500))).toBe(1);
-    expect(duplicates(run(700, 500), run(600, 500))).toBe(0);
-  });
-
-  test("a run that its worker did not end proves nothing of the worker", () => {
-    const ended = (error_summary: string) => run(400, 98, { status: "failed", error_summary });
-    expect(
-      [ended("timeout"), ended(CLOSED_SUMMARY), ended("no answer")].map((one) => duplicates(one, run(99, 50))),
-    ).toEqual([0, 0, 1]);
-  });
 });
 
 describe("write failures", () => {
@@ -103,7 +66,7 @@ describe("write failures", () => {
   });
 });
 
-test("only an enabled source seen within its own limit proves that data arrives", () => {
+test("only an enabled live source seen within the strictest limit proves that data arrives", () => {
   const row = (seen: string | null, more: object = {}) => ({
     pair: "BTC-USDT",
     source_type: "bingx_trades",
@@ -112,9 +75,16 @@ test("only an enabled source seen within its own limit proves that data arrives"
     freshness_threshold_seconds: 120,
     ...more,
   });
+  const book = row(ago(61), { source_type: "bingx_orderbook", freshness_threshold_seconds: 60 });
+  expect(provesFreshness([book, row(ago(60))], NOW)).toBe(true);
   expect(provesFreshness([row(ago(120))], NOW)).toBe(true);
   for (const rows of [
     [row(ago(121))],
+    [book, row(ago(61))],
+    [row(ago(-3_600))],
+    [row(ago(-30), { source_type: "bingx_candles" })],
+    [row(ago(3_600), { source_type: "bingx_funding", freshness_threshold_seconds: 28_800 })],
+    [row(ago(1), { source_type: "trades" })],
     [row(null)],
     [row(ago(1), { enabled: false })],
     [row("soon")],

@@ -86,11 +86,11 @@ describe("a read of what ingestion leaves", () => {
     });
   });
 
-  test("counts duplicates, failed runs and old retries", async () => {
+  test("counts failed runs and old retries, and takes no overlap for a second worker", async () => {
     api.runs = [run(10, { status: "failed", feed: "ticker" }), run(60), run(60.2)];
     api.retries = [retry(700), retry(10)];
     expect(await read()).toEqual({
-      duplicates: expect.objectContaining({ count: 1 }),
+      duplicates: expect.objectContaining({ count: 0 }),
       failures: expect.objectContaining({ count: 2 }),
     });
   });

@@ -5,6 +5,12 @@
 import { call, describe, parsed } from "./http.mjs";
 
 const REASON = "gvfx-guardian: two workers ran";
+/** The app's circuit breaker overwrites any reason with this one, and after its cooldown clears a switch that has it. */
+const BREAKER_REASON = "account_risk_circuit_breaker";
+/** The id of the made-up configuration, with the switch off, that the app returns when its store fails. */
+const FALLBACK_CONFIG = "local-fallback";
+
+/** @typedef {"off" | "guardian" | "breaker" | "operator"} SwitchHolder */
 
 export class OneWorker {
   /**
@@ -15,44 +21,87 @@ export class OneWorker {
     this.settings = settings;
     this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
     this.tell = tell;
-    /** @type {"no" | "failed" | "yes"} */
+    /** What was last reported about the current pair of workers. @type {"no" | "failed" | "yes"} */
     this.halted = "no";
+    /**
+     * `held` until an operator clears the switch; `due` while it has to be set; `unknown` after a start, as a halt outlives the process.
+     * @type {"unknown" | "none" | "held" | "due"}
+     */
+    this.hold = "unknown";
     this.busy = false;
   }
 
-  /** Told after each round. @param {import("./verdict.mjs").Judgement | undefined} duplicates @param {string} owner */
+  /** Called after each round. @param {import("./verdict.mjs").Judgement | undefined} duplicates @param {string} owner */
   async look(duplicates, owner) {
     if (this.busy || duplicates === undefined) return;
-    if (duplicates.verdict === "pass" && this.halted !== "no") {
-      this.halted = "no";
-      this.tell("warning", "One worker runs again. Trading stays halted until you switch the kill switch off: look first at what was traded twice.", { owner });
-    }
-    if (duplicates.verdict !== "fail" || this.halted === "yes") return;
     this.busy = true;
-    const which = owner === "legacy" ? "the owner is legacy: stop the other worker of its host" : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
     try {
-      const agents = await this.halt();
-      this.halted = "yes";
-      this.tell("critical", `TWO WORKERS run (${duplicates.reason}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Now ${which}; gvfx lease status names it.`, { owner, halted: agents.join(" ") });
-    } catch (error) {
-      if (this.halted === "no") this.tell("critical", `TWO WORKERS run (${duplicates.reason}), and trading could not be halted (${describe(error)}), which is tried again. At once ${which}; gvfx lease status names it.`, { owner, halted: "" });
-      this.halted = "failed";
+      // With `missingData: "fail"` a verdict also fails without a value: that is unreadable data, not a second worker.
+      if (duplicates.verdict === "fail" && duplicates.value !== null) return await this.haltAndAlert(duplicates.reason, owner);
+      // A failure leaves `hold` as it is for the next round, and an API that is down has its own alert.
+      await this.keepHalt().catch(() => undefined);
+      if (duplicates.verdict !== "pass" || this.halted === "no") return;
+      this.halted = "no";
+      const trading = this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
+      this.tell("warning", `One worker runs again. ${trading}: check first what was done twice.`, { owner });
     } finally {
       this.busy = false;
     }
   }
 
-  /** @returns {Promise<string[]>} agents whose kill switch is on now; one that was on keeps its reason @throws {Error} when the API does not do it */
-  async halt() {
+  /** @param {string} evidence @param {string} owner */
+  async haltAndAlert(evidence, owner) {
+    const which = owner === "legacy" ? "the owner is legacy: stop the other worker of its host" : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
+    try {
+      const holder = await this.readSwitch();
+      const secure = holder === "guardian" || holder === "operator";
+      if (secure && this.halted === "yes") return;
+      if (holder === "off" && this.halted === "yes") this.halted = "no";
+      const agents = secure ? await this.listAgents() : await this.setSwitch();
+      this.hold = "held";
+      if (this.halted === "yes") return;
+      this.halted = "yes";
+      this.tell("critical", `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Now ${which}; gvfx lease status names it. The switch is kept on until the alert "One worker runs again".`, { owner, halted: agents.join(" ") });
+    } catch (error) {
+      if (this.halted !== "no") return;
+      this.halted = "failed";
+      this.tell("critical", `TWO WORKERS run (${evidence}), and trading could not be halted (${describe(error)}), which is tried again. At once ${which}; gvfx lease status names it.`, { owner, halted: "" });
+    }
+  }
+
+  /** Takes the switch back from the circuit breaker, so that only an operator ends a halt. */
+  async keepHalt() {
+    if (this.hold === "none") return;
+    const holder = await this.readSwitch();
+    if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";
+    else if (holder === "breaker" || (holder === "off" && this.hold === "due")) await this.setSwitch();
+    else this.hold = holder === "off" ? "none" : "held";
+  }
+
+  /** @returns {Promise<SwitchHolder>} @throws {Error} when the switch cannot be read */
+  async readSwitch() {
     const config = await this.ask("GET", "/agent/config");
-    /** @type { { id: string }[]} */
-    const agents = await this.ask("GET", "/agents");
-    const ids = agents.map(({ id }) => id);
-    if (config.kill_switch === true) return ids;
+    if (config.id === FALLBACK_CONFIG || typeof config.kill_switch !== "boolean") throw new Error("the app cannot read its kill switch");
+    if (!config.kill_switch) return "off";
+    if (config.kill_switch_reason === BREAKER_REASON) return "breaker";
+    return config.kill_switch_reason === REASON ? "guardian" : "operator";
+  }
+
+  /** @returns {Promise<string[]>} */
+  async listAgents() {
+    return (await this.ask("GET", "/agents")).map((/** @type { { id: string }} */ { id }) => id);
+  }
+
+  /** @returns {Promise<string[]>} the agents whose kill switch is on now @throws {Error} when the API does not do it */
+  async setSwitch() {
+    if (this.hold === "held") this.hold = "due";
+    const ids = await this.listAgents();
+    if (ids.length === 0) throw new Error("GET /agents lists no agent");
     for (const id of ids) {
       const now = await this.ask("POST", `/agents/${encodeURIComponent(id)}/kill-switch`, { enabled: true, reason: REASON });
       if (now.enabled !== true) throw new Error(`the kill switch of ${id} was thrown, and is off`);
     }
+    this.hold = "held";
     return ids;
   }
 

@@ -14,8 +14,6 @@
 
 /** @typedef { { id: string, status?: string, created_at?: string, updated_at?: string }} RetryItem */
 
-/** Written by the app, of a run that nobody finished. */
-const TIMED_OUT = "timeout";
 /** Of runs that a data import found "running", and closed: nobody failed to write them (scripts/data/convex/runs.ts). */
 const CLOSED_BY_IMPORT = "closed by data import";
 
@@ -33,36 +31,6 @@ function bySource(runs) {
     groups.set(keyOf(run), group);
   }
   return new Map([...groups].map(([key, group]) => [key, [...group.values()].sort((a, b) => Date.parse(a.started_at) - Date.parse(b.started_at))]));
-}
-
-/**
- * Until when a run proves that a worker lived: to its end, and not at all where its worker did not write that. One that was
- * killed leaves a run in each feed, which the app itself, or a data import, ends much later.
- * @param {Run} run
- */
-function endOf(run) {
-  const finished = run.finished_at && run.status !== "abandoned" && ![TIMED_OUT, CLOSED_BY_IMPORT].includes(run.error_summary ?? "") ? Date.parse(run.finished_at) : NaN;
-  return Number.isFinite(finished) ? finished : Date.parse(run.started_at);
-}
-
-/**
- * Runs that started in the window while another of the same source and feed ran, or at the same instant.
- * @param {readonly Run[]} runs @param { { now: number, windowMs: number }} at
- * @returns { { id: string, key: string }[]}
- */
-export function duplicateRuns(runs, { now, windowMs }) {
-  const duplicates = [];
-  for (const [key, group] of bySource(runs)) {
-    let busyUntil = -Infinity;
-    let lastStart = NaN;
-    for (const run of group) {
-      const start = Date.parse(run.started_at);
-      if (start > now - windowMs && (start < busyUntil || start === lastStart)) duplicates.push({ id: run.id, key });
-      busyUntil = Math.max(busyUntil, endOf(run));
-      lastStart = start;
-    }
-  }
-  return duplicates;
 }
 
 /**
@@ -100,9 +68,18 @@ export function unresolvedRetries(items, { now, windowMs, lookBackMs }) {
 }
 
 /**
- * Whether market data arrives: some enabled source was seen within its own freshness limit. Zeros and 200s are not evidence; this is.
+ * Sources whose `last_seen_at` is when data arrived. A candle's is its closing time, up to a month ahead; funding and news
+ * stay within their limits for hours after the worker stops; and `trades` are the API's own orders.
+ */
+const LIVE_SOURCES = new Set(["bingx_orderbook", "bingx_trades", "bingx_ticker", "bingx_mark_price", "bingx_index_price", "bingx_open_interest"]);
+
+/**
+ * Whether market data arrives: an enabled live source was seen within the strictest of their limits, past which the app
+ * itself refuses to trade. A timestamp further than that in the future is no evidence.
  * @param {unknown} rows answer of GET /data-sources/status @param {number} now
  */
 export function provesFreshness(rows, now) {
-  return Array.isArray(rows) && rows.some((row) => row?.enabled !== false && now - Date.parse(row?.last_seen_at ?? "") <= Number(row?.freshness_threshold_seconds) * 1000);
+  const live = Array.isArray(rows) ? rows.filter((row) => LIVE_SOURCES.has(row?.source_type) && row.enabled !== false && row.freshness_threshold_seconds > 0) : [];
+  const limitMs = 1000 * Math.min(...live.map((row) => row.freshness_threshold_seconds));
+  return live.some((row) => Math.abs(now - Date.parse(row.last_seen_at ?? "")) <= limitMs);
 }

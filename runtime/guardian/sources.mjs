@@ -1,6 +1,7 @@
 /** Takes the samples: probes of the API and the RL service, and reads of what ingestion leaves behind. */
 import { call, describe, parsed } from "./http.mjs";
-import { duplicateRuns, failedRuns, provesFreshness, unresolvedRetries } from "./runs.mjs";
+import { MonitorPasses } from "./monitor-passes.mjs";
+import { failedRuns, provesFreshness, unresolvedRetries } from "./runs.mjs";
 
 /** @typedef {import("./verdict.mjs").Sample} Sample */
 /** @typedef {import("./runs.mjs").Run} Run */
@@ -13,6 +14,7 @@ import { duplicateRuns, failedRuns, provesFreshness, unresolvedRetries } from ".
  * @property {number} readTimeoutMs
  * @property {number} runTimeoutMs the app's own time after which an unfinished run is abandoned
  * @property {number} lookBackMs how far back a given-up write counts
+ * @property {number} [monitorIntervalMs] the worker's DATA_SOURCE_MONITOR_INTERVAL_MIN; the app's default when absent
  */
 
 /** Most rows that the API gives in one page, and the pages that are read at most: 1,000 runs in one window are beyond any worker. */
@@ -48,6 +50,8 @@ export class Sources {
     this.settings = settings;
     this.authorization = { authorization: `Bearer ${secrets.apiToken}` };
     this.now = now;
+    this.passes = new MonitorPasses(settings.monitorIntervalMs);
+    this.statusUnreadable = false;
   }
 
   /** Two probes of the API: that it answers, and that it answers with data from its store. */
@@ -57,7 +61,10 @@ export class Sources {
       probe(call(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
       probe(call(`${api}/data-sources/status`, { headers: this.authorization, timeoutMs: readTimeoutMs }), this.now),
     ]);
-    return { samples: [health.sample, status.sample], fresh: status.text !== undefined && provesFreshness(parsed(status.text), this.now()) };
+    const rows = parsed(status.text ?? "");
+    this.statusUnreadable = !Array.isArray(rows);
+    if (Array.isArray(rows)) this.passes.observe(rows, this.now());
+    return { samples: [health.sample, status.sample], fresh: provesFreshness(rows, this.now()) };
   }
 
   async probeRlService() {
@@ -80,8 +87,10 @@ export class Sources {
     const rows = "rows" in runs ? runs.rows : [];
     const items = "rows" in retries ? retries.rows : [];
     const missing = runsMissing ?? retriesMissing;
+    const count = this.passes.count(windowsMs.duplicates, at);
+    const duplicatesMissing = this.statusUnreadable ? "GET /data-sources/status gave no list of sources" : runsMissing;
     return {
-      duplicates: runsMissing ? { at, missing: runsMissing } : { at, count: duplicateRuns(rows, { now: at, windowMs: windowsMs.duplicates }).length },
+      duplicates: count === 0 && duplicatesMissing ? { at, missing: duplicatesMissing } : { at, count },
       failures: missing
         ? { at, missing }
         : { at, count: unresolvedRetries(items, { now: at, windowMs: windowsMs.failures, lookBackMs: this.settings.lookBackMs }).length + failedRuns(rows, { now: at, windowMs: windowsMs.failures, timeoutMs: this.settings.runTimeoutMs }).length },

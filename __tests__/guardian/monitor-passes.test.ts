@@ -1,0 +1,99 @@
+/** A second worker is detected by the passes of the app's data source monitor, and one worker never is. */
+import fc from "fast-check";
+import { monitorSources, sourceStatuses } from "../../lab/doubles/backend/sources";
+import { MonitorPasses } from "../../runtime/guardian/monitor-passes.mjs";
+import { MemoryStore } from "../lab/backend/store-double";
+import { double } from "./doubles";
+import { program } from "./program";
+
+const WINDOW_MS = 600_000;
+const iso = (seconds: number): string => new Date(seconds * 1_000).toISOString();
+
+/** Seconds at which a worker's timer fires. */
+const timer = (start: number, end: number, interval = 300): number[] =>
+  Array.from({ length: Math.floor((end - start) / interval) }, (_, index) => start + (index + 1) * interval);
+
+/** Polls every ten seconds for two hours. @returns the seconds at which two workers were reported */
+function reported(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
+  const monitor = new MonitorPasses(interval * 1_000);
+  return timer(0, 7_200, 10).filter((now) => {
+    const last = (times: readonly number[]): string => iso(Math.max(0, ...times.filter((at) => at <= now)));
+    const row = { source_type: "trades", last_seen_at: last(orders), updated_at: last([...passes, ...orders]) };
+    monitor.observe([row], now * 1_000);
+    return monitor.count(WINDOW_MS, now * 1_000) > 1;
+  });
+}
+
+test.each([11, 60, 150, 240, 289])("a second worker %d s out of phase is reported within three intervals", (phase) => {
+  const start = 900 + phase;
+  const times = reported([...timer(0, 7_200), ...timer(start, 3_600)]);
+  expect(times[0] - start).toBeLessThanOrEqual(900);
+  expect(times).toEqual(timer(times[0] - 10, times.at(-1)!, 10));
+  expect(times.at(-1)).toBeGreaterThan(3_600);
+  expect(times.at(-1)).toBeLessThanOrEqual(3_600 + 900);
+});
+
+test("one worker at a time is never reported, whatever the restarts, slow passes and orders", () => {
+  const life = fc.record({ lasts: fc.nat(2_000), pause: fc.nat(60), delays: fc.array(fc.nat(299)) });
+  fc.assert(
+    fc.property(fc.array(life), fc.array(fc.nat(7_200)), (lives, orders) => {
+      let end = 0;
+      const passes = lives.flatMap(({ lasts, pause, delays }) => {
+        const start = end + pause;
+        end = start + lasts;
+        return timer(start, end)
+          .map((at, index) => at + (delays[index] ?? 0))
+          .filter((at) => at <= end);
+      });
+      expect(reported(passes, { orders })).toEqual([]);
+    }),
+  );
+});
+
+test("nor are two passes that are nearly an interval late, or orders on a timer", () => {
+  expect(reported([585, 885, 900, 1_200])).toEqual([]);
+  expect(reported(timer(0, 7_200), { orders: timer(100, 7_200) })).toEqual([]);
+});
+
+test("nor is one worker with another interval than the guardian expects", () => {
+  for (const interval of timer(0, 1_200, 60))
+    for (const actual of [60, 120, 180, 300, 600])
+      expect([interval, actual, reported(timer(0, 3_600, actual), { interval })]).toEqual([interval, actual, []]);
+});
+
+test("through the API: the double's passes count, overlapping runs and unreadable data do not", async () => {
+  const store = new MemoryStore();
+  const pairs = ["BTC-USDT"];
+  // A backfill that outlived the lock's timeout, and the worker's runs beside it.
+  const data = [1, 2, 3].map((at) => ({
+    id: `${at}`,
+    source_type: "bingx",
+    status: "succeeded",
+    started_at: iso(at),
+    finished_at: iso(9),
+  }));
+  let now = 10_000;
+  let statuses: object = {};
+  const api = await double(({ path }) => ({
+    status: 200,
+    body: path === "/data-sources/status" ? statuses : { data },
+  }));
+  const settings = { api: api.url, probeTimeoutMs: 5_000, readTimeoutMs: 5_000, runTimeoutMs: 0, lookBackMs: 0 };
+  const sources = new program.Sources({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
+  const sample = async () => {
+    await sources.probeApi();
+    const { duplicates } = await sources.readIngestion({ duplicates: WINDOW_MS, failures: WINDOW_MS }, true);
+    return "count" in duplicates ? duplicates.count : "missing";
+  };
+  try {
+    const samples = [await sample()];
+    for (now of [60_000, 120_000, 140_000, 180_000, 200_000]) {
+      await monitorSources(store, pairs, now);
+      statuses = await sourceStatuses(store, pairs, now);
+      samples.push(await sample());
+    }
+    expect(samples).toEqual(["missing", 0, 0, 0, 0, 4]);
+  } finally {
+    await api.close();
+  }
+});
