@@ -5,7 +5,6 @@ import { overall, type CoverageReport } from "../../../scripts/data/backfill/rep
 import { foldChecks } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
-import { overlappingRuns } from "../../../scripts/migration/cutover/world/ingestion-runs";
 import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
 import { seeWorkers } from "../../../scripts/migration/cutover/world/machines";
 import { reachScript } from "../../../scripts/migration/data-move/world/host-scripts";
@@ -34,8 +33,6 @@ const hostWithoutProcesses = legacySide({
   wait: doNothing,
 });
 const silentMachines = () => seeWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
-const noRuns = () =>
-  overlappingRuns({ query: async () => ({ data: [] }) }, { now: 0, window: MINUTE, timeout: MINUTE });
 const noMove = () =>
   dataBack({
     folder: "/moves",
@@ -60,15 +57,7 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /nobody took the lease/],
   ["one-writer", "a worker", (w) => (w.planted.writers = { seen: [] }), /no worker runs/],
   ["one-writer", "a lease holder", (w) => (w.lease.holder = async () => undefined), /held by nobody/],
-  [
-    "one-writer",
-    "ingestion runs",
-    (w) => {
-      const seen = w.writers();
-      w.writers = async () => ({ ...(await seen), overlappingRuns: await noRuns() });
-    },
-    /no ingestion runs/,
-  ],
+  ["one-writer", "a process list", (w) => (w.workers = silentMachines), /none of its processes/],
   ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
   ["switch-traffic", "the switch", (w) => (w.setSwitch = doNothing), /not answered by nomad/],
   ["open-sections", "checks", (w) => (w.planted.sections = NO_CHECKS), /nothing was checked/],

@@ -13,7 +13,6 @@ import type {
   Switches,
   TrafficSeen,
   Workers,
-  Writers,
 } from "../../../scripts/migration/cutover/world";
 
 export const CONVEX = "http://100.64.0.21:3210";
@@ -46,7 +45,7 @@ export class FakeWorld implements CutoverWorld {
     restarts: boolean;
     /** Nobody takes the lease on Nomad. */
     notTaken: boolean;
-    writers: Partial<Writers>;
+    writers: Partial<Workers>;
     traffic: TrafficSeen;
     /** Items that replace those of the guardian's summaries. */
     guardian: Partial<GuardianEntry>;
@@ -173,10 +172,6 @@ export class FakeWorld implements CutoverWorld {
         (this.sections_ === expected ? WELL : { verdict: "fail" as const, detail: "closed", mend: "open" }),
     );
   async workers(): Promise<Workers> {
-    const { seen, hidden } = await this.writers();
-    return { seen, hidden };
-  }
-  async writers(): Promise<Writers> {
     await this.before("writers");
     const seen = [
       ...(this.running.has("worker")
@@ -184,7 +179,7 @@ export class FakeWorld implements CutoverWorld {
         : []),
       ...(this.nomadRuns ? [{ side: "nomad" as const, where: "server-1, allocation 8a3f", exchangeSockets: 2 }] : []),
     ];
-    return { seen, hidden: [], overlappingRuns: [], ...this.planted.writers };
+    return { seen, hidden: [], ...this.planted.writers };
   }
   async traffic(requests: number): Promise<TrafficSeen> {
     await this.before("traffic");

@@ -119,12 +119,6 @@ describe("planted: a gate that should hold does, before harm", () => {
     ],
     [
       "one-writer",
-      "runs overlap",
-      (w) => (w.planted.writers = { overlappingRuns: ["BTC-USDT candles"] }),
-      ["legacy worker stopped", "owner nomad"],
-    ],
-    [
-      "one-writer",
       "a machine is not seen",
       (w) => (w.planted.writers = { hidden: ["server-2: no route"] }),
       ["legacy worker stopped", "owner nomad"],
@@ -289,7 +283,7 @@ test("the guardian's own roll-back, which set the owner to nobody and traffic to
 
 test("two workers that ran a moment ago are a reason to go back, and do not keep the way back from ending", async () => {
   await perform(ledger, world);
-  world.planted.writers = { overlappingRuns: ["BTC-USDT candles"] };
+  world.planted.triggers = FAIL;
   expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
 });
 

@@ -6,15 +6,12 @@ import { kvPaths } from "../../../contracts/kv";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
 import { isAlive } from "../../procedure/lock";
-import { runTimeout } from "../../../constructs/jobs/guardian-settings";
 import { ConsulKv } from "../../systems/consul/kv";
 import { NomadVariables } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
-import { convexCalls } from "../../data/backfill/convex-calls";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
-import { convexAddress } from "../../data/convex/convex-access";
 import { LEGACY } from "../../systems/machines";
 import { borrowClaim } from "../downtime";
 import { moveWorld } from "../data-move/move-world";
@@ -46,7 +43,6 @@ import { coverageOutcome } from "./world/coverage";
 import { dataBack, dataMoveSeen, snapshotKept } from "./world/data-move";
 import { exchangeHosts, publicAddress } from "./world/exchange";
 import { guardianEntries } from "./world/guardian-entries";
-import { overlappingRuns } from "./world/ingestion-runs";
 import { legacySide } from "./world/legacy";
 import { seeWorkers, type WorkerMachine } from "./world/machines";
 import { changesByTerraform, seePlans } from "./world/plans";
@@ -176,10 +172,6 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
       );
     },
     workers,
-    async writers() {
-      const [seen, overlaps] = await Promise.all([workers(), overlapping(door, signal)]);
-      return { ...seen, overlappingRuns: overlaps };
-    },
     traffic: (requests, ended) => seeTraffic({ urls: gatewayUrls(door), requests, signal: ended }),
     guardianEntries: (since) => guardianEntries(nomad, since),
     triggers: async () => triggersOf(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
@@ -225,16 +217,6 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
 function workerMachines({ env, machine }: Door): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));
   return env.legacy.host.node === undefined || isDisposable(env) ? [...nodes, machine(LEGACY)] : nodes;
-}
-
-async function overlapping(door: Door, signal: AbortSignal): Promise<string[]> {
-  const { env } = door;
-  const calls = convexCalls(convexAddress(door, "nomad"), signal);
-  return overlappingRuns(calls, {
-    now: Date.now() + (await calls.clockAhead()),
-    window: env.cutover.rollback.duplicateIngestionRuns.window,
-    timeout: runTimeout(env),
-  });
 }
 
 async function doctorChecks(door: Door, ended: AbortSignal): Promise<Checked[]> {

@@ -68,11 +68,6 @@ export interface Workers {
   readonly hidden: readonly string[];
 }
 
-export interface Writers extends Workers {
-  /** Pairs and feeds with two ingestion runs at the same moment, begun within the window. */
-  readonly overlappingRuns: readonly string[];
-}
-
 /** Real requests through the gateway's public addresses. */
 export interface TrafficSeen {
   readonly requests: number;
@@ -111,8 +106,6 @@ export interface CutoverWorld {
   coverage(signal: AbortSignal): Promise<Outcome>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
   workers(): Promise<Workers>;
-  /** The same, and what the database says about the last minutes, which takes longer. */
-  writers(): Promise<Writers>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficSeen>;
   /** Whether every live feed has recent rows and new ones arrive, read from the platform's database. */
   freshData(signal: AbortSignal): Promise<Outcome>;

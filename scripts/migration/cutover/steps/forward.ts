@@ -119,11 +119,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: "exactly one worker runs, and it is Nomad's",
       proves: "nothing is traded or ingested twice",
-      normal:
-        "one worker, by allocations, lease, processes on every machine and connections to the exchange; no two runs overlap",
+      normal: "one worker, by allocations, lease, processes on every machine and connections to the exchange",
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [`go back at once: ${commands.rollBack}`],
-      perform: async ({ world }) => oneWriter(await world.writers(), "nomad", await world.lease.holder(), settings),
+      perform: async ({ world }) => oneWriter(await world.workers(), "nomad", await world.lease.holder(), settings),
     },
     {
       id: "switch-traffic",

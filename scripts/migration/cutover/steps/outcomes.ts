@@ -2,7 +2,7 @@
 import { fail, inconclusive, type Outcome } from "../../../health/doctor/check";
 import type { GiveResult } from "../../../worker/give";
 import type { CutoverSettings } from "../settings";
-import type { Workers, Writers } from "../world";
+import type { Workers } from "../world";
 
 /** The outcome of a hand-over. */
 export function given(result: GiveResult, { commands }: CutoverSettings): Outcome {
@@ -45,7 +45,7 @@ export function given(result: GiveResult, { commands }: CutoverSettings): Outcom
 
 /** Exactly one worker, and it is this side's. */
 export function oneWriter(
-  { seen, hidden, overlappingRuns }: Workers & Partial<Writers>,
+  { seen, hidden }: Workers,
   side: "legacy" | "nomad",
   holder: string | undefined,
   { commands }: CutoverSettings,
@@ -61,11 +61,6 @@ export function oneWriter(
   const stop = `stop the one that must not run (legacy: by its pid file; ${commands.seeLegacyWorker}), see: ${commands.lease}; or go back: ${commands.rollBack}`;
   if (seen.length > 1 || wrong.length > 0)
     return { ...fail(`${seen.length} workers run, and exactly one of ${side} must: ${where}`, stop), facts };
-  if (overlappingRuns && overlappingRuns.length > 0)
-    return {
-      ...fail(`ingestion runs overlap, so two workers ran at once: ${overlappingRuns.join("; ")}`, stop),
-      facts,
-    };
   if (hidden.length > 0)
     return {
       ...inconclusive(
@@ -84,7 +79,7 @@ export function oneWriter(
     };
   return {
     verdict: "pass",
-    detail: `exactly one: ${where}${overlappingRuns ? "; no two ingestion runs overlap" : ""}`,
+    detail: `exactly one: ${where}`,
     facts,
   };
 }

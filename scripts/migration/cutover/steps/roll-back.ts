@@ -62,7 +62,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       title: "legacy's API and frontend run",
       proves: "there is something to send users to",
       normal: "both answer",
-      look: [commands.smoke],
+      look: [`${commands.smoke} --side legacy`],
       otherwise: ["see their logs on the legacy host", commands.rollBack],
       async perform({ world, signal }) {
         await world.legacy.start("api");
@@ -111,7 +111,6 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         const { world } = context;
         // A legacy worker without the lease holds none; that no other does is what counts.
         const holder = await world.lease.holder();
-        // Runs that overlapped may be why one goes back; they say nothing of who runs now.
         const writer = oneWriter(await world.workers(), "legacy", holder === undefined ? "legacy" : holder, settings);
         return writer.verdict === "pass" ? { ...writer, detail: `${landed.detail}; ${writer.detail}` } : writer;
       },
