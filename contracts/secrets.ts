@@ -66,6 +66,22 @@ export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
 /** How many earlier keys are kept: that many rotations may pass while S3 is out of reach. Vault's own history has the rest. */
 export const BACKUP_KEYS_KEPT = 5;
 
+/** Which of them an environment needs depends on its `alerts` section. */
+const ALERT_SECRETS: readonly Secret[] = Object.entries({
+  ALERT_TOKEN: "bearer token for a JSON or ntfy alert destination",
+  ALERT_URL: "alerts.destination, where the URL contains a secret",
+  DEAD_MAN_URL: "alerts.deadManUrl, where the URL contains a secret",
+  BACKUP_DEAD_MAN_URL: "dataPlane.backup.deadManUrl, where the URL contains a secret",
+}).map(([field, purpose]) => ({
+  field,
+  path: "ops/alert",
+  readers: [JOBS.guardian, JOBS.backup],
+  origin: "operator",
+  required: false,
+  purpose,
+}));
+export const ALERT_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
+
 const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "POSTGRES_PASSWORD",
@@ -211,14 +227,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     required: false,
     purpose: "Consul token that may write ACLs, for snapshots of Consul (dataPlane.backup.clusterSnapshots.consul)",
   },
-  {
-    field: "ALERT_TOKEN",
-    path: "ops/alert",
-    readers: [JOBS.guardian, JOBS.backup],
-    origin: "operator",
-    required: true,
-    purpose: "authenticates to the alert destination",
-  },
+  ...ALERT_SECRETS,
 ];
 
 /** Every secret of the platform, the app's first. */

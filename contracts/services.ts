@@ -185,6 +185,9 @@ export const DEFAULT_PORTS = {
   objectstore: port(9000),
 } satisfies Readonly<Record<string, Port>>;
 
+/** The guardian's port inside its container; Nomad publishes it on a dynamic one. */
+export const GUARDIAN_PORT = port(9465);
+
 /** Ports of Nomad, Consul and Vault as their projects document them. */
 export const CLUSTER_PORTS = {
   nomadHttp: port(4646),

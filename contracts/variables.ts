@@ -15,6 +15,9 @@ export const CUTOVER_VARIABLES = "gvfx/cutover";
 /** Entries that the guardian writes; the rest of the ledger is the operator's. */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
+/** Incidents that the guardian has paged for and not yet resolved. */
+export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
+
 /** Services that read the market catalog. */
 export const MARKET_READERS: readonly AppService[] = ["api", "worker", "frontend"];
 

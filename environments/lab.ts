@@ -112,6 +112,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     },
     worker: {
       ...production.tuning.worker,
+      // A second worker is detected within three of these intervals.
+      DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
       BINGX_BASE_URL: `http://${EXCHANGE}:8080`,
       BINGX_WS_URL: `ws://${EXCHANGE}:8080/ws`,
     },
@@ -201,7 +203,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   cutover: {
     ...production.cutover,
     // A rehearsal can wait for it.
-    watch: "2m",
+    watch: "1m",
     trafficRequests: 80,
     // Both sides, the load and all other programs share the machine's cores.
     perfAtMostRatio: 5,

@@ -8,11 +8,11 @@ import { join as join4 } from "node:path";
 import * as http from "node:http";
 import * as https from "node:https";
 var MAX_BODY_BYTES = 8 * 2 ** 20;
-function call(url, { method = "GET", headers = {}, body, socketPath, timeoutMs }) {
+function call(url, { method = "GET", headers = {}, body, socketPath, verifyTls = true, timeoutMs }) {
   const { request } = url.startsWith("https:") ? https : http;
   return new Promise((resolve, reject) => {
     const sent = body === void 0 ? headers : { "content-type": "application/json", "content-length": String(Buffer.byteLength(body)), ...headers };
-    const req = request(url, { method, headers: sent, agent: false, ...socketPath ? { socketPath } : {} }, (res) => {
+    const req = request(url, { method, headers: sent, agent: false, rejectUnauthorized: verifyTls, ...socketPath ? { socketPath } : {} }, (res) => {
       const chunks = [];
       let size = 0;
       res.on("data", (chunk) => {
@@ -20,7 +20,7 @@ function call(url, { method = "GET", headers = {}, body, socketPath, timeoutMs }
         if (size > MAX_BODY_BYTES) req.destroy(new Error(`answer exceeds ${MAX_BODY_BYTES} bytes`));
         else chunks.push(chunk);
       });
-      res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") })));
+      res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8"), retryAfter: res.headers["retry-after"] })));
       res.on("error", (error) => finish(() => reject(error)));
     });
     const timer = setTimeout(() => {
@@ -51,6 +51,81 @@ function describe(error) {
     error ?? {}
   );
   return [code, message].filter((part, i, parts) => part && parts.indexOf(part) === i).join(": ") || String(error);
+}
+
+// runtime/guardian/destination.mjs
+var ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
+var TIMEOUT_MS = 1e4;
+var FORMAT_BY_HOST = { "hooks.slack.com": "slack", "discord.com": "discord", "discordapp.com": "discord", "api.telegram.org": "telegram", "ntfy.sh": "ntfy" };
+var NTFY_PRIORITY = { critical: "5", warning: "4" };
+var SLACK_ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
+var DISCORD_SUPPRESS_EMBEDS = 4;
+var Rejected = class extends Error {
+  /** @param {import("./http.mjs").Answer} response */
+  constructor({ status, retryAfter }) {
+    super(`the destination answered ${status}`);
+    this.status = status;
+    this.retryAfterMs = Number(retryAfter) * 1e3 || 0;
+  }
+};
+function detectFormat(url) {
+  return FORMAT_BY_HOST[new URL(url).hostname] ?? "json";
+}
+function resolveUrl(source, secrets) {
+  if (typeof source === "string") return new URL(source);
+  const value = secrets[source.secret]?.trim() ?? "";
+  const url = URL.canParse(value) ? new URL(value) : void 0;
+  const [, second] = /^100\.(\d+)\.\d+\.\d+$/.exec(url?.hostname ?? "") ?? [];
+  const isPrivate = Number(second) >= 64 && Number(second) <= 127 || url?.hostname === "127.0.0.1";
+  if (url?.protocol === "https:" || url?.protocol === "http:" && isPrivate) return url;
+  throw new Error(`${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`);
+}
+function fitText(text2, maxBytes, escape = (character) => character) {
+  let room2 = maxBytes - Buffer.byteLength("…");
+  const parts = [...text2].map(escape);
+  const end = parts.findIndex((part) => (room2 -= Buffer.byteLength(part)) < 0);
+  return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
+}
+function buildAlertRequest(settings, secrets, alert2) {
+  const url = resolveUrl(settings.destination, secrets);
+  const text2 = `${alert2.severity.toUpperCase()} ${alert2.environment}, ${alert2.at.slice(0, 19).replace("T", " ")} UTC
+${alert2.summary}`;
+  switch (settings.format ?? detectFormat(url)) {
+    case "json":
+      return { url, body: JSON.stringify(alert2), headers: authorize(secrets) };
+    case "slack":
+      return { url, body: JSON.stringify({ text: fitText(text2, 4e3, (character) => SLACK_ENTITIES[character] ?? character), mrkdwn: false, unfurl_links: false }) };
+    case "discord": {
+      url.searchParams.set("wait", "true");
+      const content = fitText(text2, 2e3, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
+      return { url, body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }) };
+    }
+    case "telegram": {
+      url.searchParams.delete("parse_mode");
+      const parameters = Object.fromEntries(url.searchParams);
+      if (!parameters.chat_id) throw new Error("The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>");
+      url.search = "";
+      return { url, body: JSON.stringify({ ...parameters, text: fitText(text2, 4096), link_preview_options: { is_disabled: true } }) };
+    }
+    case "ntfy":
+      return { url, body: fitText(text2, 4e3), headers: { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert2.severity] ?? "3", ...authorize(secrets) } };
+  }
+}
+async function sendAlert(settings, secrets, alert2) {
+  const { url, ...request } = buildAlertRequest(settings, secrets, alert2);
+  expectSuccess(await call(url.href, { method: "POST", ...request, timeoutMs: TIMEOUT_MS }));
+}
+async function sendHeartbeat({ deadManUrl, destination }, secrets) {
+  if (!deadManUrl) return;
+  const url = resolveUrl(deadManUrl, secrets);
+  const headers = url.origin === resolveUrl(destination, secrets).origin ? authorize(secrets) : {};
+  expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }));
+}
+function authorize({ ALERT_TOKEN }) {
+  return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
+}
+function expectSuccess(response) {
+  if (response.status < 200 || response.status > 299) throw new Rejected(response);
 }
 
 // runtime/backup/collect.mjs
@@ -674,7 +749,7 @@ function manifestOf(run) {
 }
 
 // runtime/backup/report.mjs
-var TIMEOUT_MS = 1e4;
+var TIMEOUT_MS2 = 1e4;
 var TRIES2 = 5;
 var LONGEST_REASON = 400;
 function outcome(run, before, { now, copies, dataNode }) {
@@ -728,7 +803,7 @@ async function report(run, settings, access, runtime) {
   if (failure !== void 0 && !failedBefore) await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === void 0 && failedBefore) await alert(settings, access, runtime, "info", "the backup works again", after.items);
   if (warning !== void 0 && warning !== before.warning) await alert(settings, access, runtime, "warning", `the backup is not whole: ${warning}`, after.items);
-  if (failure === void 0) await deadMan(settings, access, runtime);
+  if (failure === void 0) await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) => runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`));
   runtime.log(failure === void 0 ? `stored as ${after.items.snapshot}, recovery point ${after.items.recoveryPoint}${warning ? `; ${warning}` : ""}` : `failed: ${failure}`);
   return failure === void 0;
 }
@@ -764,30 +839,18 @@ var Status = class {
   /** @param {string} method @param {string} query @param {string} [body] */
   request(method, query, body) {
     const { socketPath, address, token } = this.nomad;
-    return call(`${socketPath ? "http://nomad" : address}/v1/var/${this.path}?namespace=${encodeURIComponent(this.namespace)}${query}`, { method, headers: { "x-nomad-token": token }, body, socketPath, timeoutMs: TIMEOUT_MS });
+    return call(`${socketPath ? "http://nomad" : address}/v1/var/${this.path}?namespace=${encodeURIComponent(this.namespace)}${query}`, { method, headers: { "x-nomad-token": token }, body, socketPath, timeoutMs: TIMEOUT_MS2 });
   }
 };
-async function alert({ environment, namespace, alerts }, { alertToken }, { now, log, pauseMs = 2e3 }, severity, summary, items) {
-  const body = JSON.stringify({ source: "gvfx-backup", environment, namespace, at: new Date(now()).toISOString(), kind: "backup", severity, summary, ...items });
+async function alert({ environment, namespace, alerts }, { alertSecrets }, { now, log, pauseMs = 2e3 }, severity, summary, items) {
+  const body = { source: "gvfx-backup", environment, namespace, at: new Date(now()).toISOString(), kind: "backup", severity, summary, ...items };
   for (let attempt = 1; attempt <= TRIES2; attempt += 1) {
     try {
-      const { status } = await call(alerts.destination, { method: "POST", headers: { authorization: `Bearer ${alertToken}` }, body, timeoutMs: TIMEOUT_MS });
-      if (status < 200 || status > 299) throw new Error(`it answered ${status}`);
-      return;
+      return await sendAlert(alerts, alertSecrets, body);
     } catch (error) {
       log(`the alert cannot be delivered${attempt < TRIES2 ? ", and is sent again" : ""}: ${describe(error)}`);
       if (attempt < TRIES2) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
     }
-  }
-}
-async function deadMan({ alerts: { deadManUrl, destination } }, { alertToken }, { log }) {
-  if (!deadManUrl) return;
-  const headers = new URL(deadManUrl).origin === new URL(destination).origin ? { authorization: `Bearer ${alertToken}` } : void 0;
-  try {
-    const { status } = await call(deadManUrl, { headers, timeoutMs: TIMEOUT_MS });
-    if (status < 200 || status > 299) throw new Error(`it answered ${status}`);
-  } catch (error) {
-    log(`the dead man's signal cannot be sent: ${describe(error)}`);
   }
 }
 
@@ -831,10 +894,10 @@ var Run = class {
 };
 
 // runtime/backup/version.mjs
-var VERSION = false ? "source" : "8c1bbaa18175";
+var VERSION = false ? "source" : "6ded2abf3467";
 
 // runtime/backup/main.mjs
-var SECRETS = ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", "CONSUL_SNAPSHOT_TOKEN", "ALERT_TOKEN", "NOMAD_TOKEN", "VAULT_TOKEN"];
+var SECRETS = ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", "CONSUL_SNAPSHOT_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "VAULT_TOKEN"];
 var SHORTEST_SECRET = 8;
 function clean(message) {
   return SECRETS.map((name) => process.env[name] ?? "").filter((secret) => secret.length >= SHORTEST_SECRET).reduce((text2, secret) => text2.replaceAll(secret, "[secret]"), message);
@@ -858,7 +921,7 @@ async function main() {
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = { socketPath, address: socketPath ? void 0 : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") };
     if (step === "report") {
-      await report(run, settings, { nomad, alertToken: required("ALERT_TOKEN") }, { now: Date.now, log });
+      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
       return 0;
     }
     await collect(

@@ -66,6 +66,7 @@ export async function double(
 export class ConsulKv {
   private index = 100;
   private readonly keys = new Map<string, { value: string; index: number; flags: number }>();
+  leaseHeld = true;
   /** Every accepted write, in order. */
   readonly writes: string[] = [];
   /** Called before a write is looked at: another client may write at that moment. */
@@ -88,6 +89,7 @@ export class ConsulKv {
   answer = (request: Request): Answer => {
     const key = request.path.replace("/v1/kv/", "");
     if (this.outage?.(request)) return { status: 500, body: "No cluster leader" };
+    if (key === KEYS.workerLease) return { status: 200, body: [this.leaseHeld ? { Session: "7d1f" } : {}] };
     if (request.method === "GET") {
       const entry = this.keys.get(key);
       return entry
@@ -342,6 +344,8 @@ export class Api {
   storeFails = false;
   runs: object[] = [];
   retries: object[] = [];
+  /** Times of the data source monitor's passes; each request for the status takes one. */
+  monitorPasses: number[] = [];
 
   answer = (request: Request): Answer => {
     if (this.ill) return { status: 503, body: { error: "down" } };
@@ -362,6 +366,7 @@ export class Api {
                 last_seen_at: new Date().toISOString(),
                 freshness_threshold_seconds: 120,
               },
+              ...this.monitorPasses.splice(0, 1).map((at) => ({ source_type: "trades", updated_at: new Date(at) })),
             ],
       };
     if (request.path === "/ops/ingestion/runs")

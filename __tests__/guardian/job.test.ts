@@ -113,6 +113,13 @@ describe("rounds are close enough for every trigger", () => {
     expect(guardianSettings(withTrigger("rlErrorRatio", Duration.seconds(30), 10), places).probeIntervalMs).toBe(1_500);
   });
 
+  test("it never acts once legacy is retired", () => {
+    const cutover = { ...environment.cutover, guardianMode: "act" } as const;
+    const mode = (retired: boolean) =>
+      guardianSettings({ ...environment, cutover, legacy: { ...environment.legacy, retired } }, places).mode;
+    expect([mode(false), mode(true)]).toEqual(["act", "advise"]);
+  });
+
   test("copies that are on one node on purpose are not spread", () => {
     expect(settings.spread.ids).toContain(JOBS.rlService);
     const pinnedToOne = guardianSettings({ ...environment, rlServiceNode: "server-2" }, places);

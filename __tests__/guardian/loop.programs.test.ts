@@ -26,6 +26,8 @@ class Stage {
   readonly gateway = new NomadSystemJob(Date.now);
   readonly alerts: Record<string, string>[] = [];
   alertStatus = 200;
+  legacyStatus = 200;
+  pageAfterMs = 600_000;
   output = "";
   private readonly open: Double[] = [];
   private program: ChildProcess | undefined;
@@ -44,6 +46,7 @@ class Stage {
     };
     const api = await serve(this.api.answer);
     const rl = await serve(() => ({ status: 200, body: { status: "ok" } }));
+    const legacy = await serve(() => ({ status: this.legacyStatus }));
     const consul = await serve(this.kv.answer);
     const nomad = await serve((request) =>
       request.path.startsWith("/v1/var/") ? this.nomad.answer(request) : this.gateway.answer(request),
@@ -77,6 +80,16 @@ class Stage {
         rlErrorRatio: trigger(0.4, 3),
       },
       alerts: { destination: `${alerts.url}/alerts`, deadManUrl: `${alerts.url}/alive`, deadManIntervalMs: 400 },
+      legacyHealthUrl: legacy.url,
+      outages: {
+        endpoints: [],
+        workerJob: "gvfx-worker",
+        sideHeader: "x-gvfx-side",
+        variable: "gvfx/guardian/incidents",
+        checkIntervalMs: 100,
+        pageAfterMs: this.pageAfterMs,
+        resolveAfterMs: 200,
+      },
       backup: { variable: "gvfx/backup/status", lateAfterMs: 1_000, copies: false },
       systemJobs: {
         ids: ["gvfx-gateway"],
@@ -107,8 +120,8 @@ class Stage {
     this.metricsUrl = `http://127.0.0.1:${port}`;
   }
 
-  get(path: string): Promise<string> {
-    return fetch(`${this.metricsUrl}${path}`).then((answer) => answer.text());
+  get(path: string, method = "GET"): Promise<string> {
+    return fetch(`${this.metricsUrl}${path}`, { method }).then((answer) => answer.text());
   }
 
   /** Waits for what `seen` looks for, at most 15 s. */
@@ -192,7 +205,7 @@ for (const [runtime, command] of RUNTIMES) {
 
       expect(await scene.stop()).toBe(0);
       const kinds = new Set([...scene.nomad.entries.values()].map((items) => items.kind));
-      expect(kinds).toEqual(new Set(["start", "verdict", "summary", "rollback", "stop"]));
+      expect(kinds).toEqual(new Set(["start", "verdict", "summary", "trading", "rollback", "stop"]));
       expect(scene.alertRequests.filter((request) => request.path === "/alive").length).toBeGreaterThan(1);
       expect(
         scene.alertRequests.every((request) => request.headers.authorization === `Bearer ${TOKENS.ALERT_TOKEN}`),
@@ -207,19 +220,8 @@ for (const [runtime, command] of RUNTIMES) {
       scene = stage("nomad", "nomad");
       await scene.start(command, "advise");
       await scene.verdict("duplicateIngestionRuns", "pass");
-      const at = (ms: number) => new Date(Date.now() - ms).toISOString();
-      const keepOverlapping = setInterval(
-        () =>
-          (scene.api.runs = [900, 600, 300].map((ms) => ({
-            id: `run-${ms}`,
-            source_type: "bingx",
-            feed: "trades",
-            status: "succeeded",
-            started_at: at(ms),
-            finished_at: at(0),
-          }))),
-        50,
-      );
+      // Two workers' monitors, each every 300 s; repeated, since more than one reader takes from the list.
+      scene.api.monitorPasses = [0, 100, 300, 400, 600, 700].flatMap((seconds) => Array(8).fill(seconds * 1_000));
       await scene.verdict("duplicateIngestionRuns", "fail");
       await scene.until("the alert", () =>
         scene.alerts
@@ -235,7 +237,6 @@ for (const [runtime, command] of RUNTIMES) {
       await scene.until("the alert of two workers", () =>
         scene.alerts.some(({ kind, summary }) => kind === "one-worker" && summary.includes("could not be halted")),
       );
-      clearInterval(keepOverlapping);
       expect(scene.kv.writes).toEqual([]);
       expect(scene.nomad.of("rollback")).toEqual([]);
     });
@@ -277,6 +278,7 @@ describe("when its surroundings fail", () => {
   test("a store that answers 200 with nothing makes the counts inconclusive, and neither ledger nor alerts stop the evaluation", async () => {
     scene = stage("nomad", "nomad");
     scene.nomad.outage = true;
+    scene.pageAfterMs = 200;
     scene.alertStatus = 503;
     await scene.start(process.execPath, "act");
     await scene.verdict("duplicateIngestionRuns", "pass");
@@ -288,11 +290,11 @@ describe("when its surroundings fail", () => {
     scene.nomad.outage = false;
     scene.alertStatus = 200;
     await scene.until("the entries of the outage", () => scene.nomad.of("start").length === 1);
-    await scene.until("the alerts of the outage", () => scene.alerts.some((alert) => alert.verdict === "inconclusive"));
+    await scene.until("the alerts of the outage", () => scene.alerts.some((alert) => alert.symptoms === "data"));
     expect(scene.output).toContain("the ledger cannot be written");
     expect(
       scene.nomadRequests
-        .filter((request) => request.method === "PUT")
+        .filter((request) => request.method === "PUT" && request.path.includes("/cutover/"))
         .every((request) => request.query.get("cas") === "0"),
     ).toBe(true);
   });
@@ -326,6 +328,41 @@ describe("when its surroundings fail", () => {
     await scene.verdict("apiErrorRatio", "pass");
     expect(scene.output).not.toContain("-> fail");
     expect(scene.kv.writes).toEqual([]);
+  });
+
+  test.each(["restore claim", "legacy's API is down"])(
+    "withholds a rollback until this has ended: %s",
+    async (obstacle) => {
+      scene = stage("nomad", "nomad");
+      scene.api.ill = true;
+      if (obstacle === "restore claim") scene.kv.set(KEYS.claims, JSON.stringify([{ kind: "restore", beat: null }]));
+      else scene.legacyStatus = 503;
+      await scene.start(process.execPath, "act");
+      await scene.until("the warning", () => scene.alerts.some(({ summary }) => summary.includes(obstacle)));
+      expect(scene.kv.writes).toEqual([]);
+      scene.kv.set(KEYS.claims, "[]");
+      scene.legacyStatus = 200;
+      await scene.until("the rollback", () => scene.kv.get(KEYS.traffic) === "legacy");
+    },
+  );
+
+  test("withholds the heartbeat while alerts cannot be delivered", async () => {
+    scene = stage("nomad", "nomad");
+    await scene.start(process.execPath, "advise");
+    const heartbeats = () => scene.alertRequests.filter(({ path }) => path === "/alive").length;
+    const testAlerts = async () => JSON.parse(await scene.get("/alerts/test", "POST"));
+    await scene.until("a heartbeat", () => heartbeats() > 0);
+    scene.alertStatus = 404;
+    expect(await testAlerts()).toMatchObject({ alertError: "the destination answered 404" });
+    const summaries = scene.nomad.of("summary").length;
+    await scene.until("requests in flight", () => scene.nomad.of("summary").length > summaries + 1);
+    const before = heartbeats();
+    await scene.until("more rounds", () => scene.nomad.of("summary").length > summaries + 3);
+    expect(heartbeats()).toBe(before);
+    scene.alertStatus = 200;
+    await scene.until("the queued alert", () => scene.alerts.some(({ kind }) => kind === "test"));
+    expect(await testAlerts()).toEqual({ alertError: null, heartbeatError: null, hasHeartbeat: true });
+    expect(heartbeats()).toBeGreaterThan(before);
   });
 
   test("acts only while Nomad owns the worker", async () => {

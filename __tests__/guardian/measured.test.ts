@@ -35,6 +35,11 @@ test("a fault is told once, however often Prometheus sends it, and once when it 
   ]);
 });
 
+test("an alert that lasts, as a certificate's does, is repeated daily", async () => {
+  for (; now <= START + 2 * 86_400_000; now += 180_000) await fires();
+  expect(told).toHaveLength(3);
+});
+
 test("the same fault is told again after it was over", async () => {
   for (const send of [fires, isOver, fires]) await send();
   expect(told.map(([severity]) => severity)).toEqual(["critical", "info", "critical"]);

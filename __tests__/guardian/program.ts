@@ -69,10 +69,6 @@ export interface SystemJobsReading {
 interface Program {
   judge(trigger: Trigger, samples: readonly Sample[], now: number): Judgement;
   overall(verdicts: readonly Verdict[]): Verdict;
-  duplicateRuns(
-    runs: readonly Run[],
-    at: { now: number; windowMs: number; timeoutMs: number },
-  ): { id: string; key: string }[];
   failedRuns(runs: readonly Run[], at: { now: number; windowMs: number; timeoutMs: number }): string[];
   unresolvedRetries(items: readonly RetryItem[], at: { now: number; windowMs: number; lookBackMs: number }): string[];
   provesFreshness(rows: unknown, now: number): boolean;
@@ -147,12 +143,6 @@ interface Program {
     apiToken: string,
     tell: (severity: string, summary: string, facts: Record<string, string>) => void,
   ) => { look(duplicates: Judgement | undefined, owner: string): Promise<void> };
-  NoWorker: new (
-    consul: object,
-    keys: { workerLease: string; claims: string },
-    runtime: { now: () => number; log: (level: string, message: string) => void },
-    tell: (severity: string, summary: string, facts: Record<string, string>) => void,
-  ) => { look(owner: string): Promise<void> };
   metricsText(reading: {
     triggers: object;
     overall: string;
@@ -191,7 +181,6 @@ const MODULES = [
   "given-up",
   "spread",
   "one-worker",
-  "no-worker",
   "measured",
 ];
 

@@ -28,6 +28,12 @@ const requests = (errors: string): Record<string, string> => ({
 });
 
 const CASES: Readonly<Record<string, Case>> = {
+  Outage: {
+    fault: { 'gvfx_guardian_outage{finding="consul"}': "1x30" },
+    well: { gvfx_guardian_rounds_total: "0+6x30" },
+    labels: { finding: "consul" },
+    says: "Outage: consul",
+  },
   NodeAway: {
     fault: { 'up{job="nomad",node="server-2"}': "0x30" },
     well: { 'up{job="nomad",node="server-2"}': "1x30" },
@@ -42,10 +48,10 @@ const CASES: Readonly<Record<string, Case>> = {
     says: "A worker runs, and feeds that bring nothing: 1",
   },
   OrdersFailed: {
-    fault: { 'gvfx_orders_count{status="failed"}': "7x18 9x10" },
+    fault: { 'gvfx_orders_count{status="failed"}': "0x19 1x10" },
     well: { 'gvfx_orders_count{status="failed"}': "7x30" },
     labels: { status: "failed" },
-    says: "2 orders failed within ten minutes",
+    says: "1 orders failed within ten minutes",
   },
   AddressUnknown: {
     fault: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "0x30" },

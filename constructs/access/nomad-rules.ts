@@ -3,6 +3,7 @@ import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import {
   CUTOVER_VARIABLES,
   GUARDIAN_LEDGER,
+  INCIDENTS_VARIABLE,
   MARKET_VARIABLE,
   TUNED_SERVICES,
   tuningVariable,
@@ -162,7 +163,7 @@ export function guardianJobRules(namespace: string): NomadRules {
         capabilities: ["read-job", "evaluate-job", "revert-job", "tag-job-version", "alloc-lifecycle"],
         variables: {
           path: {
-            ...paths([`${GUARDIAN_LEDGER}/*`], ["read", "write"]).path,
+            ...paths([`${GUARDIAN_LEDGER}/*`, INCIDENTS_VARIABLE], ["read", "write"]).path,
             ...paths([BACKUP_STATUS_VARIABLE], ["read"]).path,
           },
         },

@@ -17,7 +17,7 @@ import {
 } from "../../contracts/backup";
 import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
+import { ALERT_FIELDS, BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
 import { CLUSTER_PORTS, CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { hostVolume } from "../../contracts/volumes";
@@ -127,7 +127,7 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
 function report(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...program(env, lock, "report"),
-    templates: [...programFiles(env), secretEnvTemplate(env.vault.kvMount, JOBS.backup, ["ALERT_TOKEN"])],
+    templates: [...programFiles(env), secretEnvTemplate(env.vault.kvMount, JOBS.backup, ALERT_FIELDS)],
     resources: { cpuMhz: 50, memory: Size.mebibytes(128) },
     hook: "poststop",
   };
@@ -149,6 +149,7 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
 
 function programFiles(env: Environment): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
+  const { destination, format } = env.alerts;
   const permission = (of: (typeof CLUSTER_SNAPSHOTS)[1 | 2]) => {
     const said = clusterSnapshots[of];
     return { permitted: said.permitted, ...(said.permitted ? {} : { reason: said.reason }) };
@@ -172,7 +173,7 @@ function programFiles(env: Environment): TemplateSpec[] {
     },
     copies: s3 !== undefined,
     statusVariable: BACKUP_STATUS_VARIABLE,
-    alerts: { destination: env.alerts.destination, ...(deadManUrl === undefined ? {} : { deadManUrl }) },
+    alerts: { destination, ...(format ? { format } : {}), ...(deadManUrl === undefined ? {} : { deadManUrl }) },
   };
   return [
     { data: programText("backup.mjs"), destination: "local/backup.mjs" },

@@ -5,6 +5,9 @@ import type { KvPaths } from "../../contracts/kv";
 import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import type { AlertSettings } from "../../runtime/guardian/alerts.mjs";
+import type { OutageSettings } from "../../runtime/guardian/observer.mjs";
+import { outageSettings } from "./guardian-outages";
 
 interface Trigger {
   readonly windowMs: number;
@@ -24,12 +27,16 @@ export interface GuardianSettings {
     readonly probeTimeoutMs: number;
     readonly readTimeoutMs: number;
     readonly runTimeoutMs: number;
+    readonly monitorIntervalMs: number;
     readonly lookBackMs: number;
   };
   readonly triggers: Readonly<Record<keyof Environment["cutover"]["rollback"], Trigger>>;
   readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims">;
   readonly ledger: string;
-  readonly alerts: { readonly destination: string; readonly deadManUrl?: string; readonly deadManIntervalMs: number };
+  readonly alerts: AlertSettings;
+  readonly outages: OutageSettings;
+  /** Must respond before the guardian rolls back. Left out once legacy is retired. */
+  readonly legacyHealthUrl?: string;
   /** Nomad variable with the backup's outcome, and from when on it is late. */
   readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
   /**
@@ -83,7 +90,7 @@ const PROBE_TIMEOUT = Duration.seconds(5);
 const READ_TIMEOUT = Duration.seconds(15);
 /** At most this far apart, so a service which is ill is seen to be in half a minute; at least a second, so the guardian is no load. */
 const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.seconds(1) };
-/** Up to a thousand rows each time: rarer than probes, and often enough that two workers are ended within half a minute. */
+/** Up to a thousand rows each time: rarer than probes. */
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
 /** Entries stay for ever: fifty for a watch, and never more than one a minute or fewer than one an hour. */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
@@ -130,6 +137,7 @@ const SAMPLES_A_ROUND = {
  */
 export function guardianSettings(env: Environment, places: GuardianPlaces): GuardianSettings {
   const { rollback, watch, guardianMode } = env.cutover;
+  const { retired, host, ports } = env.legacy;
   const interval = (
     names: readonly (keyof typeof rollback)[],
     bounds: { readonly longest: Duration; readonly shortest: Duration },
@@ -140,7 +148,9 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
   return {
     environment: env.name,
     namespace: env.nomad.namespace,
-    mode: guardianMode,
+    mode: retired ? "advise" : guardianMode,
+    ...(retired ? {} : { legacyHealthUrl: `http://${host.tailnetAddress}:${ports.api}/health` }),
+    outages: outageSettings(env),
     port: places.port,
     sources: {
       api: places.api,
@@ -148,6 +158,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       probeTimeoutMs: PROBE_TIMEOUT.milliseconds,
       readTimeoutMs: READ_TIMEOUT.milliseconds,
       runTimeoutMs: runTimeout(env).milliseconds,
+      monitorIntervalMs: Duration.minutes(workerSetting(env, "DATA_SOURCE_MONITOR_INTERVAL_MIN")).milliseconds,
       lookBackMs: watch.milliseconds,
     },
     triggers: {
@@ -160,6 +171,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     ledger: places.ledger,
     alerts: {
       destination: env.alerts.destination,
+      ...(env.alerts.format ? { format: env.alerts.format } : {}),
       ...(env.alerts.deadManUrl === undefined ? {} : { deadManUrl: env.alerts.deadManUrl }),
       deadManIntervalMs: env.alerts.deadManInterval.milliseconds,
     },
@@ -231,9 +243,12 @@ function clamp(
   return Math.round(Math.min(longest.milliseconds, Math.max(shortest.milliseconds, milliseconds)));
 }
 
+function workerSetting(env: Environment, key: string): number {
+  return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
+}
+
 /** After how long the app itself gives up on an unfinished run; 0 switches that off there, and then nothing is abandoned. */
 export function runTimeout(env: Environment): Duration {
-  const key = "INGESTION_RUN_TIMEOUT_MIN";
-  const minutes = Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
+  const minutes = workerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
   return minutes > 0 ? Duration.minutes(minutes) : env.cutover.watch;
 }

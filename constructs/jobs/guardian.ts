@@ -2,8 +2,9 @@
 import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
-import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
-import { Duration, port, Size } from "../../contracts/units";
+import { ALERT_FIELDS } from "../../contracts/secrets";
+import { CLUSTER_PORTS, GUARDIAN_PORT, JOBS, serviceName } from "../../contracts/services";
+import { Duration, Size } from "../../contracts/units";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
@@ -27,8 +28,7 @@ import { secretEnvTemplate } from "./templates";
 /** An outage of ten minutes, and the start after it. */
 const LONGEST_OUTAGE = Duration.minutes(15);
 
-/** Port of /healthz and /metrics inside the container; Nomad publishes it on a dynamic one. */
-export const GUARDIAN_PORT = port(9465);
+export { GUARDIAN_PORT };
 
 export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
   const { namespace } = env.nomad;
@@ -86,7 +86,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
               destination: `local/${name}`,
             })),
             { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-            secretEnvTemplate(env.vault.kvMount, JOBS.guardian, ["API_TOKEN", "ALERT_TOKEN"]),
+            secretEnvTemplate(env.vault.kvMount, JOBS.guardian, ["API_TOKEN", ...ALERT_FIELDS]),
           ],
           vaultRole: vaultRole(namespace, JOBS.guardian),
           readsConsul: true,

@@ -5,6 +5,7 @@ import type { Environment } from "../../environments/schema";
 
 /** Answers of a gateway that were errors of the platform, as a part of all of them. */
 export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code="5xx"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m]))`;
+export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
 export const WORKER_RUNS = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
 
 /** A question to the app's Postgres, and what its columns are. Those that are no label are numbers. */
@@ -69,7 +70,8 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
       ? [
           {
             name: "gvfx_orders",
-            sql: "SELECT status, count(*) AS count FROM trade_executions GROUP BY status",
+            // "failed" is reported even at 0: a series that begins at 1 shows no increase.
+            sql: "SELECT status, count(id) AS count FROM trade_executions FULL JOIN (VALUES ('failed')) AS known (status) USING (status) GROUP BY status",
             labels: ["status"],
             numbers: ["count"],
           },

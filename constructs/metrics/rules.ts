@@ -5,7 +5,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { ERROR_RATIO } from "./measures";
+import { ERROR_RATIO, OUTAGES } from "./measures";
 
 export interface AlertRule {
   readonly alert: string;
@@ -26,6 +26,7 @@ const FULL_PERCENT = 85;
 const CONNECTIONS = 0.9;
 /** Requests in five minutes. With fewer, a single error says nothing about the ratio. */
 const FEWEST_REQUESTS = 50;
+const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
 export function alertRules(env: Environment): AlertRule[] {
   const silent = FEED_NAMES.map(
@@ -33,6 +34,15 @@ export function alertRules(env: Environment): AlertRule[] {
   ).join(" or ");
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
+    {
+      // For the dashboard: the guardian has paged already, and does not forward it.
+      alert: "Outage",
+      expr: OUTAGES,
+      for: Duration.seconds(0),
+      severity: "critical",
+      summary: "Outage: {{ $labels.finding }}",
+      help: "gvfx status",
+    },
     {
       alert: "NodeAway",
       expr: `up{job="nomad"} == 0`,
@@ -52,7 +62,8 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "OrdersFailed",
-      expr: `delta(gvfx_orders_count{status="failed"}[10m]) > 0`,
+      // Across instances: the exporter gets another port when it is replaced.
+      expr: `max by (status) (${FAILED_ORDERS}) - min by (status) (min_over_time(${FAILED_ORDERS}[10m])) > 0`,
       for: Duration.seconds(0),
       severity: "critical",
       summary: '{{ $value | printf "%.0f" }} orders failed within ten minutes',
@@ -63,7 +74,7 @@ export function alertRules(env: Environment): AlertRule[] {
           {
             alert: "AddressUnknown",
             expr: "gvfx_worker_lease_public_address_expected == 0",
-            for: Duration.minutes(1),
+            for: Duration.seconds(15),
             severity: "critical" as const,
             summary: "{{ $labels.node }} leaves by an address that the exchange does not know: no worker runs there",
             help: "gvfx lease status",

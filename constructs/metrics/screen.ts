@@ -1,7 +1,7 @@
 /** What the screen shows. Its panels are made from the contracts, so a new feed or service appears by itself. */
 import { FEED_NAMES } from "../../contracts/markets";
-import { nodeWithoutData, type Environment } from "../../environments/schema";
-import { ERROR_RATIO, questions, WORKER_RUNS } from "./measures";
+import type { Environment } from "../../environments/schema";
+import { ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
 import { RENEW_WITHIN } from "./rules";
 
 export interface Panel {
@@ -37,17 +37,17 @@ export interface Screen {
 export function screen(env: Environment): Screen {
   const asked = questions(env).map(({ name }) => name);
   const { lateAfter } = env.dataPlane.backup;
-  const own = nodeWithoutData(env).name;
   return {
     environment: env.name,
     marks: [
       {
-        // Prometheus runs on that node. A value counts for five minutes, so only the number of samples shows a gap.
-        what: `away: ${own}, or gvfx-metrics on it`,
+        // A value counts for five minutes, so only the number of samples shows a gap.
+        what: "down: gvfx-metrics, or its node",
         expr: `max(count_over_time(up{job="nomad"}[20s]))`,
         by: "",
         when: "missing",
       },
+      { what: "outage:", expr: OUTAGES, by: "finding", when: "lasts" },
       { what: "away:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },
       {
         what: "no worker ran",
@@ -55,7 +55,12 @@ export function screen(env: Environment): Screen {
         by: "",
         when: "lasts",
       },
-      { what: "alert", expr: `max by (alertname) (ALERTS{alertstate="firing"})`, by: "alertname", when: "lasts" },
+      {
+        what: "alert",
+        expr: `max by (alertname) (ALERTS{alertstate="firing",alertname!="Outage"})`,
+        by: "alertname",
+        when: "lasts",
+      },
       {
         what: "deploy",
         expr: "max by (exported_job) (gvfx_guardian_job_version)",

@@ -1,7 +1,7 @@
 /** Backups of the data plane: how often, how long they are kept, where else they go, and what makes them late. */
 import { z } from "zod";
 import { authoritySchema } from "./authority";
-import { count, duration, encryptedUrl, nonEmpty, withExample } from "./fields";
+import { count, duration, urlOrSecret, nonEmpty, withExample } from "./fields";
 
 const refused = (reason: string) => z.strictObject({ permitted: z.literal(false), reason: nonEmpty(reason) });
 
@@ -42,7 +42,7 @@ export const backupSchema = z.strictObject({
     })
     .optional(),
   /** Receives a request after each successful run: expect one per interval. When requests stop, its alarm depends on nothing here. */
-  deadManUrl: encryptedUrl("https://alerts.example.com/heartbeat/gvfx-backup").optional(),
+  deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx-backup", "BACKUP_DEAD_MAN_URL").optional(),
   /** Snapshots of the clusters below, beside Nomad's, which every backup holds. */
   clusterSnapshots: z.strictObject({
     /** Needs a token in Vault (CONSUL_SNAPSHOT_TOKEN) that may write Consul's ACLs: Consul gives its snapshot to no other token. */

@@ -92,6 +92,16 @@ export const encryptedUrl = (example: string) =>
     example,
   );
 
+/** An encrypted URL, or `{ secret }` for one that must stay out of the repository and of Terraform's state. */
+export const urlOrSecret = (example: string, secret: string): z.ZodType<UrlSource, UrlSource> =>
+  withExample(
+    z.union([encryptedUrl(example), z.strictObject({ secret: z.literal(secret) })], {
+      error: `must be an https URL, or { secret: "${secret}" }`,
+    }),
+    example,
+  );
+type UrlSource = string | { secret: string };
+
 export const nonEmpty = (example: string) => withExample(z.string().min(1), example);
 
 export const semver = (example: string) =>

@@ -1,7 +1,7 @@
 /** How it is operated: backend, alerts, legacy, cutover thresholds. */
 import { z } from "zod";
 import { sshSchema } from "./cluster";
-import { count, duration, label, nonEmpty, encryptedUrl, portNumber, tailnetAddress, url, withExample } from "./fields";
+import { count, duration, label, nonEmpty, urlOrSecret, portNumber, tailnetAddress, url, withExample } from "./fields";
 import { hostName } from "./host";
 
 export const backendSchema = z.discriminatedUnion("kind", [
@@ -21,10 +21,13 @@ export const backendSchema = z.discriminatedUnion("kind", [
 ]);
 
 export const alertsSchema = z.strictObject({
-  /** Receives a POST with a JSON body and a token for each alert: over TLS, or inside the tailnet, which encrypts. */
-  destination: encryptedUrl("https://alerts.example.com/hooks/gvfx"),
-  /** Expects a request at least this often; its silence is the alarm. */
-  deadManUrl: encryptedUrl("https://alerts.example.com/heartbeat/gvfx").optional(),
+  /** Receives each alert, over TLS or inside the tailnet. `{ secret: "ALERT_URL" }` reads the URL from the secret store. */
+  destination: urlOrSecret("https://alerts.example.com/hooks/gvfx", "ALERT_URL"),
+  /** Left out: chosen by the destination's host, and "json" for an unknown host. */
+  format: z.enum(["json", "slack", "discord", "telegram", "ntfy"]).optional(),
+  /** Receives the guardian's heartbeat, and raises the alarm when it stops. May be `{ secret: "DEAD_MAN_URL" }`. */
+  deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx", "DEAD_MAN_URL").optional(),
+  /** How often the receiver expects a heartbeat. The guardian sends twice as many. */
   deadManInterval: duration("60s"),
 });
 

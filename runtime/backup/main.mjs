@@ -5,18 +5,19 @@
  *   bun backup.mjs collect|report SETTINGS.json
  *
  * Secrets come by environment: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET,
- * CONSUL_SNAPSHOT_TOKEN, ALERT_TOKEN; VAULT_TOKEN and NOMAD_TOKEN from Nomad.
+ * CONSUL_SNAPSHOT_TOKEN, those of alerts; VAULT_TOKEN and NOMAD_TOKEN from Nomad.
  * Exit codes: 0 done, 1 the step failed, 2 called wrongly.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { ALERT_SECRETS } from "../guardian/destination.mjs";
 import { describe } from "../guardian/http.mjs";
 import { collect } from "./collect.mjs";
 import { report } from "./report.mjs";
 import { Run } from "./run.mjs";
 import { VERSION } from "./version.mjs";
 
-const SECRETS = ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", "CONSUL_SNAPSHOT_TOKEN", "ALERT_TOKEN", "NOMAD_TOKEN", "VAULT_TOKEN"];
+const SECRETS = ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", "CONSUL_SNAPSHOT_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "VAULT_TOKEN"];
 
 /** In characters. A shorter value is no secret, and occurs in ordinary words. */
 const SHORTEST_SECRET = 8;
@@ -48,7 +49,7 @@ async function main() {
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") };
     if (step === "report") {
-      await report(run, settings, { nomad, alertToken: required("ALERT_TOKEN") }, { now: Date.now, log });
+      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
       return 0;
     }
     await collect(

@@ -1,4 +1,5 @@
 /** The last step of every run, failed or not: records the outcome for the guardian and the operator, and sends the alerts. */
+import { sendAlert, sendHeartbeat } from "../guardian/destination.mjs";
 import { call, describe, parsed } from "../guardian/http.mjs";
 import { manifestOf } from "./collect.mjs";
 
@@ -8,7 +9,7 @@ const LONGEST_REASON = 400;
 
 /** @typedef {import("./run.mjs").Run} Run */
 /** @typedef {import("./run.mjs").Settings} Settings */
-/** @typedef { { nomad: { socketPath?: string, address?: string, token: string }, alertToken: string }} ReportAccess */
+/** @typedef { { nomad: { socketPath?: string, address?: string, token: string }, alertSecrets: import("../guardian/destination.mjs").Secrets }} ReportAccess */
 /** @typedef { { now: () => number, log: (message: string) => void, pauseMs?: number }} Runtime */
 /** @typedef {Record<string, string>} Items */
 
@@ -83,7 +84,7 @@ export async function report(run, settings, access, runtime) {
   if (failure !== undefined && !failedBefore) await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === undefined && failedBefore) await alert(settings, access, runtime, "info", "the backup works again", after.items);
   if (warning !== undefined && warning !== before.warning) await alert(settings, access, runtime, "warning", `the backup is not whole: ${warning}`, after.items);
-  if (failure === undefined) await deadMan(settings, access, runtime);
+  if (failure === undefined) await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) => runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`));
   runtime.log(failure === undefined ? `stored as ${after.items.snapshot}, recovery point ${after.items.recoveryPoint}${warning ? `; ${warning}` : ""}` : `failed: ${failure}`);
   return failure === undefined;
 }
@@ -125,30 +126,15 @@ class Status {
 }
 
 /** @param {Settings} settings @param {ReportAccess} access @param {Runtime} runtime @param {string} severity @param {string} summary @param {Items} items */
-async function alert({ environment, namespace, alerts }, { alertToken }, { now, log, pauseMs = 2_000 }, severity, summary, items) {
-  const body = JSON.stringify({ source: "gvfx-backup", environment, namespace, at: new Date(now()).toISOString(), kind: "backup", severity, summary, ...items });
+async function alert({ environment, namespace, alerts }, { alertSecrets }, { now, log, pauseMs = 2_000 }, severity, summary, items) {
+  const body = { source: "gvfx-backup", environment, namespace, at: new Date(now()).toISOString(), kind: "backup", severity, summary, ...items };
   // A failure is alerted only once, so a delivery that fails is tried again.
   for (let attempt = 1; attempt <= TRIES; attempt += 1) {
     try {
-      const { status } = await call(alerts.destination, { method: "POST", headers: { authorization: `Bearer ${alertToken}` }, body, timeoutMs: TIMEOUT_MS });
-      if (status < 200 || status > 299) throw new Error(`it answered ${status}`);
-      return;
+      return await sendAlert(alerts, alertSecrets, body);
     } catch (error) {
       log(`the alert cannot be delivered${attempt < TRIES ? ", and is sent again" : ""}: ${describe(error)}`);
       if (attempt < TRIES) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
     }
-  }
-}
-
-/** @param {Settings} settings @param {ReportAccess} access @param {Runtime} runtime */
-async function deadMan({ alerts: { deadManUrl, destination } }, { alertToken }, { log }) {
-  if (!deadManUrl) return;
-  // The token is sent only to the server that alerts go to.
-  const headers = new URL(deadManUrl).origin === new URL(destination).origin ? { authorization: `Bearer ${alertToken}` } : undefined;
-  try {
-    const { status } = await call(deadManUrl, { headers, timeoutMs: TIMEOUT_MS });
-    if (status < 200 || status > 299) throw new Error(`it answered ${status}`);
-  } catch (error) {
-    log(`the dead man's signal cannot be sent: ${describe(error)}`);
   }
 }

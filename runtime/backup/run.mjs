@@ -15,7 +15,7 @@ import { join } from "node:path";
  * @property {string} dataNode node that holds the data: where it changes, so does the backups' volume
  * @property {boolean} copies whether there is a second copy in S3
  * @property {string} statusVariable Nomad variable with the outcome
- * @property { { destination: string, deadManUrl?: string }} alerts
+ * @property {import("../guardian/destination.mjs").DestinationSettings} alerts
  */
 /** @typedef { { permitted: boolean, reason?: string }} Permission */
 

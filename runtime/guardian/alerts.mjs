@@ -1,60 +1,108 @@
-/** Alerts to the environment's destination, and the dead-man's signal whose silence is an alert. */
+/** The queue of alerts, and the heartbeat whose absence is an alert. */
 import { Backlog } from "./backlog.mjs";
-import { call, describe } from "./http.mjs";
+import { Rejected, sendAlert, sendHeartbeat } from "./destination.mjs";
+import { describe } from "./http.mjs";
+
+/** @typedef {import("./destination.mjs").Alert} Alert */
+/** @typedef {import("./destination.mjs").Secrets} Secrets */
+/** @typedef {import("./destination.mjs").DestinationSettings & { deadManIntervalMs: number }} AlertSettings */
 
 /** Beyond it nobody reads them one by one. */
 const MOST_WAITING = 200;
-const TIMEOUT_MS = 10_000;
+/** Statuses that blame the request's content: repeating it cannot help. */
+const INVALID_CONTENT = [400, 413, 422];
+/** After so many rejections of another kind, the content is suspected too. */
+const MAX_REJECTIONS = 3;
+const RATE_LIMITED = 429;
 
 export class Alerts {
-  /**
-   * @param { { destination: string }} settings @param {string} token
-   * @param { { now: () => number, log: (level: string, message: string) => void }} runtime
-   */
-  constructor({ destination }, token, { now, log }) {
-    this.backlog = new Backlog(
-      async (/** @type {object} */ alert) => {
-        const { status } = await call(destination, { method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(alert), timeoutMs: TIMEOUT_MS });
-        if (status < 200 || status > 299) throw new Error(`the alert destination answered ${status}`);
+  /** @param {AlertSettings} settings @param {Secrets} secrets @param {import("./watch.mjs").Runtime} runtime */
+  constructor(settings, secrets, { now, log }) {
+    this.post = (/** @type {Alert} */ alert) => sendAlert(settings, secrets, alert);
+    this.log = log;
+    /** Of the alert at the head of the queue. */
+    this.rejections = 0;
+    /** Why the last delivery failed; undefined after a success. @type {string | undefined} */
+    this.failure = undefined;
+    this.backlog = new Backlog((/** @type {Alert} */ alert) => this.deliver(alert), {
+      limit: MOST_WAITING,
+      expendable: ({ severity }) => severity !== "critical",
+      onFailure: (error) => {
+        this.failure = describe(error);
+        if (error instanceof Rejected) this.backlog.notBefore = Math.max(this.backlog.notBefore, now() + error.retryAfterMs);
+        log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} wait: ${this.failure}`);
       },
-      { limit: MOST_WAITING, onFailure: (error) => log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} wait: ${describe(error)}`), now },
-    );
+      now,
+    });
   }
 
-  /** @param {object} alert */
+  /** @param {Alert} alert */
   send(alert) {
     this.backlog.add(alert);
+  }
+
+  /** Delivers the queue without waiting for the backoff. @returns {Promise<string | undefined>} why it failed */
+  async flushNow() {
+    this.backlog.notBefore = -Infinity;
+    await this.backlog.flush();
+    return this.failure;
+  }
+
+  /**
+   * Replaces a rejected alert with a short notice, so that it does not block the queue. If the notice is rejected
+   * too, the destination is at fault, and the alert stays queued.
+   * @param {Alert} alert @returns {Promise<void>}
+   */
+  async deliver(alert) {
+    try {
+      await this.post(alert);
+    } catch (error) {
+      if (!(error instanceof Rejected) || error.status === RATE_LIMITED) throw error;
+      if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT.includes(error.status)) throw error;
+      const { source, environment, at, kind, severity } = alert;
+      await this.post({ source, environment, at, kind: "rejected", severity, summary: `This destination rejected an alert of kind ${kind} with status ${error.status}. Read it with: gvfx logs guardian` });
+      this.log("error", `the destination rejected this alert: ${alert.summary}`);
+      this.backlog.dropped += 1;
+    }
+    this.rejections = 0;
+    this.failure = undefined;
   }
 }
 
 export class DeadMan {
-  /**
-   * @param { { deadManUrl?: string, deadManIntervalMs: number, destination: string }} settings @param {string} token sent only to the origin it belongs to
-   * @param { { now: () => number, log: (level: string, message: string) => void }} runtime
-   */
-  constructor({ deadManUrl, deadManIntervalMs, destination }, token, { now, log }) {
-    this.url = deadManUrl;
-    // Twice as often as it is expected: one that is lost does not cry wolf.
-    this.intervalMs = deadManIntervalMs / 2;
-    this.headers = deadManUrl && new URL(deadManUrl).origin === new URL(destination).origin ? { authorization: `Bearer ${token}` } : undefined;
+  /** @param {AlertSettings} settings @param {Secrets} secrets @param {import("./watch.mjs").Runtime} runtime */
+  constructor(settings, secrets, { now, log }) {
+    this.settings = settings;
+    this.secrets = secrets;
     this.now = now;
     this.log = log;
     this.due = -Infinity;
     this.sent = 0;
-    this.failures = 0;
+    /** Why the last heartbeat was withheld or lost. @type {string | undefined} */
+    this.failure = undefined;
   }
 
-  /** Says that evaluation goes on; called after each round, so a guardian that hangs falls silent. */
-  async signal() {
-    if (!this.url || this.now() < this.due) return;
-    this.due = this.now() + this.intervalMs;
+  /**
+   * Called after each round, so a guardian that hangs falls silent.
+   * @param {string | undefined} obstacle why the guardian cannot vouch for the platform
+   */
+  async signal(obstacle) {
+    if (!this.settings.deadManUrl || this.now() < this.due) return;
+    if (obstacle) return this.fail(`withheld: ${obstacle}`);
+    // Twice as often as it is expected, so that one lost request raises no alarm.
+    this.due = this.now() + this.settings.deadManIntervalMs / 2;
     try {
-      const { status } = await call(this.url, { headers: this.headers, timeoutMs: TIMEOUT_MS });
-      if (status < 200 || status > 299) throw new Error(`it answered ${status}`);
+      await sendHeartbeat(this.settings, this.secrets);
       this.sent += 1;
+      this.failure = undefined;
     } catch (error) {
-      this.failures += 1;
-      this.log("warning", `the dead-man's signal cannot be sent: ${describe(error)}`);
+      this.fail(`not delivered: ${describe(error)}`);
     }
+  }
+
+  /** @param {string} reason @returns {void} */
+  fail(reason) {
+    if (reason !== this.failure) this.log("warning", `the heartbeat was ${reason}`);
+    this.failure = reason;
   }
 }

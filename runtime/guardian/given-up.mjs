@@ -27,7 +27,7 @@ export class GivenUpJobs {
    * @param {GivenUpSettings & { namespace: string }} settings @param {import("./ledger.mjs").NomadApi} nomad
    * @param { { now: () => number, log: (level: string, message: string) => void }} runtime
    * @param {(severity: string, summary: string, facts: Record<string, string | number>) => void} alert
-   * @param {() => Promise<boolean>} busy whether a procedure works on the jobs, which then brings them back itself
+   * @param {() => Promise<boolean>} busy whether a procedure is within a planned downtime
    */
   constructor(settings, nomad, { now, log }, alert, busy) {
     this.settings = settings;

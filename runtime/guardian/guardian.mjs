@@ -4,10 +4,11 @@
  *
  *   bun guardian.mjs SETTINGS.json
  *
- * Secrets come by environment: API_TOKEN, ALERT_TOKEN, and the tokens of its
+ * Secrets come by environment: API_TOKEN, those of destination.mjs, and the tokens of its
  * workload identity, NOMAD_TOKEN and CONSUL_HTTP_TOKEN.
  */
 import { readFileSync } from "node:fs";
+import { ALERT_SECRETS } from "./destination.mjs";
 import { describe } from "./http.mjs";
 import { serve } from "./metrics.mjs";
 import { Watch } from "./watch.mjs";
@@ -22,7 +23,7 @@ function required(name) {
   return value;
 }
 
-const secrets = ["API_TOKEN", "ALERT_TOKEN", "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN"].map((name) => process.env[name] ?? "").filter((secret) => secret.length > 0);
+const secrets = ["API_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN"].map((name) => process.env[name] ?? "").filter((secret) => secret.length > 0);
 
 /** One JSON object a line. Tokens in the message are hidden. @param {string} level @param {string} message */
 function log(level, message) {
@@ -38,14 +39,14 @@ async function main() {
     settings,
     {
       apiToken: required("API_TOKEN"),
-      alertToken: required("ALERT_TOKEN"),
+      alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
       nomad: { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") },
       consul: { address: required("CONSUL_HTTP_ADDR"), token: required("CONSUL_HTTP_TOKEN") },
     },
     { now: Date.now, log },
   );
-  const server = await serve(settings.port, { healthy: () => watch.healthy(), reading: () => watch.reading(), measured: watch.measured });
+  const server = await serve(settings.port, watch);
   log("info", `guardian of ${settings.environment} in mode ${settings.mode}, metrics on port ${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
 
   let stopping = false;
@@ -58,6 +59,9 @@ async function main() {
       wake();
     });
   }
+
+  void watch.checkOutages();
+  const checking = setInterval(() => void watch.checkOutages(), settings.outages.checkIntervalMs);
 
   while (!stopping) {
     const due = Date.now() + settings.probeIntervalMs;
@@ -77,6 +81,7 @@ async function main() {
     }
   }
 
+  clearInterval(checking);
   watch.ledger.append("stop", { verdict: watch.verdict(), mode: settings.mode });
   await Promise.race([watch.deliver(), new Promise((resolve) => setTimeout(resolve, LAST_DELIVERY_MS))]);
   server.close();

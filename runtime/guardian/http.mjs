@@ -11,21 +11,22 @@ const MAX_BODY_BYTES = 8 * 2 ** 20;
  * @property {Record<string, string>} [headers]
  * @property {string} [body]
  * @property {string} [socketPath] unix socket; the URL then gives the path only
+ * @property {boolean} [verifyTls] default true
  * @property {number} timeoutMs for the whole call, the name's look-up included
  */
 
-/** @typedef { { status: number, text: string }} Answer */
+/** @typedef { { status: number, text: string, retryAfter?: string }} Answer */
 
 /**
  * @param {string} url @param {CallOptions} options @returns {Promise<Answer>} with any status
  * @throws {Error} when there is no whole answer in time
  */
-export function call(url, { method = "GET", headers = {}, body, socketPath, timeoutMs }) {
+export function call(url, { method = "GET", headers = {}, body, socketPath, verifyTls = true, timeoutMs }) {
   const { request } = url.startsWith("https:") ? https : http;
   return new Promise((resolve, reject) => {
     const sent = body === undefined ? headers : { "content-type": "application/json", "content-length": String(Buffer.byteLength(body)), ...headers };
     // No connection is reused: each call looks the name up again, and finds its present address.
-    const req = request(url, { method, headers: sent, agent: false, ...(socketPath ? { socketPath } : {}) }, (res) => {
+    const req = request(url, { method, headers: sent, agent: false, rejectUnauthorized: verifyTls, ...(socketPath ? { socketPath } : {}) }, (res) => {
       /** @type {Buffer[]} */
       const chunks = [];
       let size = 0;
@@ -34,7 +35,7 @@ export function call(url, { method = "GET", headers = {}, body, socketPath, time
         if (size > MAX_BODY_BYTES) req.destroy(new Error(`answer exceeds ${MAX_BODY_BYTES} bytes`));
         else chunks.push(chunk);
       });
-      res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") })));
+      res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8"), retryAfter: res.headers["retry-after"] })));
       res.on("error", (error) => finish(() => reject(error)));
     });
     const timer = setTimeout(() => {

@@ -1,17 +1,23 @@
-/** Alerts of Prometheus, on their way to the environment's destination: each once, and once more when it is over. */
+/** Alerts of Prometheus, on their way to the environment's destination: when it fires, daily while it lasts, and when it resolves. */
 import { parsed } from "./http.mjs";
 
 /** Of what Prometheus sends at once. */
 const MOST_BYTES = 2 ** 20;
+/** A certificate warns for a month; one message is easily forgotten. */
+const REPEAT_MS = 86_400_000;
 
 /** As Prometheus posts them to /api/v2/alerts. @typedef { { labels: Record<string, string>, annotations?: Record<string, string>, endsAt?: string }} Measured */
 
 export class MeasuredAlerts {
-  /** @param {() => number} now @param {(severity: string, summary: string, facts: Record<string, string>) => void} tell */
-  constructor(now, tell) {
+  /**
+   * @param {() => number} now @param {(severity: string, summary: string, facts: Record<string, string>) => void} tell
+   * @param {(labels: Record<string, string>) => boolean} [isCovered] whether an outage has already paged for it
+   */
+  constructor(now, tell, isCovered = () => false) {
+    this.isCovered = isCovered;
     this.now = now;
     this.tell = tell;
-    /** Those that were told, and when each ends unless it is heard of again. @type {Map<string, number>} */
+    /** Those that were told, and when each ends unless it is heard of again. @type {Map<string, { end: number, sentAt: number }>} */
     this.told = new Map();
   }
 
@@ -31,14 +37,16 @@ export class MeasuredAlerts {
   /** @param {Measured} alert */
   hear({ labels, annotations = {}, endsAt }) {
     const now = this.now();
-    for (const [key, end] of this.told) if (end < now) this.told.delete(key);
+    for (const [key, { end }] of this.told) if (end < now) this.told.delete(key);
     const key = JSON.stringify(Object.entries(labels).sort());
     const end = Date.parse(endsAt ?? "");
     const over = end <= now;
-    const known = this.told.has(key);
+    const known = this.told.get(key);
+    if (!known && (over || this.isCovered(labels))) return;
+    const isRecent = known !== undefined && now - known.sentAt < REPEAT_MS;
     if (over) this.told.delete(key);
-    else this.told.set(key, Number.isNaN(end) ? Infinity : end);
-    if (over !== known) return;
+    else this.told.set(key, { end: Number.isNaN(end) ? Infinity : end, sentAt: isRecent ? known.sentAt : now });
+    if (!over && isRecent) return;
     const { alertname, severity = "warning", ...facts } = labels;
     const summary = annotations.summary ?? alertname;
     if (over) this.tell("info", `It is over: ${summary}`, { alert: alertname, ...facts });

@@ -28,6 +28,7 @@ const VERDICTS = ["pass", "fail", "inconclusive"];
  * @property {Readonly<Record<string, number>>} spread copies that were moved, by job
  * @property {Readonly<Record<string, number>>} versions that are deployed, by job
  * @property {readonly string[]} procedures that are at work
+ * @property {readonly string[]} [outages] ids of reported causes and symptoms
  */
 
 /** @param {Reading} reading @returns {string} Prometheus text format 0.0.4 */
@@ -50,6 +51,7 @@ export function metricsText(reading) {
     ...family("spread_total", "counter", "Copies of a service that were moved, since all ran on one node", byJob(reading.spread)),
     ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(reading.versions)),
     ...family("procedure", "gauge", "1 for each procedure that is at work, a cutover or a drill for example", reading.procedures.map((kind) => [`kind="${kind}"`, 1])),
+    ...family("outage", "gauge", "1 for each cause or symptom that was paged for and has not recovered", (reading.outages ?? []).map((id) => [`finding="${id}"`, 1])),
     ...Object.entries(reading.gauges).flatMap(([name, value]) => family(name, "gauge", name.replaceAll("_", " "), [["", value]])),
     ...Object.entries(reading.counters).flatMap(([name, value]) => family(name, "counter", name.replaceAll("_", " "), [["", value]])),
   ];
@@ -59,7 +61,7 @@ export function metricsText(reading) {
 
 /**
  * @param {number} port 0: any free one
- * @param { { healthy: () => { ok: boolean, detail: string }, reading: () => Reading, measured: import("./measured.mjs").MeasuredAlerts }} watch
+ * @param { { healthy: () => { ok: boolean, detail: string }, reading: () => Reading, measured: import("./measured.mjs").MeasuredAlerts, testAlerts: () => Promise<object> }} watch
  * @returns {Promise<import("node:http").Server>} once it listens
  */
 export function serve(port, watch) {
@@ -67,6 +69,10 @@ export function serve(port, watch) {
     const path = (req.url ?? "/").split("?")[0];
     if (req.method === "POST" && path === "/api/v2/alerts") {
       watch.measured.take(req).then((status) => res.writeHead(status).end(), () => res.destroy());
+      return;
+    }
+    if (req.method === "POST" && path === "/alerts/test" && /^(::ffff:)?127\.0\.0\.1$/.test(req.socket.remoteAddress ?? "")) {
+      watch.testAlerts().then((result) => res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(result)), () => res.destroy());
       return;
     }
     const { ok, detail } = watch.healthy();

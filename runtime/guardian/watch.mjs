@@ -1,12 +1,16 @@
 /** The loop: takes samples, judges the triggers, records and alerts each change, and rolls back where it may. */
 import { Alerts, DeadMan } from "./alerts.mjs";
 import { BackupWatch } from "./backup.mjs";
+import { Claims } from "./claims.mjs";
+import { resolveUrl } from "./destination.mjs";
 import { GivenUpJobs } from "./given-up.mjs";
 import { describe } from "./http.mjs";
 import { Ledger } from "./ledger.mjs";
 import { MeasuredAlerts } from "./measured.mjs";
-import { NoWorker } from "./no-worker.mjs";
+import { Observer } from "./observer.mjs";
 import { OneWorker } from "./one-worker.mjs";
+import { Outages } from "./outages.mjs";
+import { checkEndpoint } from "./probes.mjs";
 import { Switches, unfinished } from "./rollback.mjs";
 import { Sources } from "./sources.mjs";
 import { Spread } from "./spread.mjs";
@@ -27,7 +31,9 @@ export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailure
  * @property {Record<TriggerName, import("./verdict.mjs").Trigger>} triggers
  * @property { { workerOwner: string, workerLease: string, traffic: string, claims: string }} keys
  * @property {string} ledger folder of the guardian's entries
- * @property { { destination: string, deadManUrl?: string, deadManIntervalMs: number }} alerts
+ * @property {string} [legacyHealthUrl] left out once legacy is retired
+ * @property {import("./alerts.mjs").AlertSettings} alerts
+ * @property {import("./observer.mjs").OutageSettings} outages
  * @property {import("./backup.mjs").BackupSettings} backup
  * @property {import("./system-jobs.mjs").SystemJobSettings} systemJobs
  * @property {import("./given-up.mjs").GivenUpSettings} givenUpJobs
@@ -39,40 +45,45 @@ export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailure
 
 /** @typedef { { now: () => number, log: (level: string, message: string) => void }} Runtime */
 
-/** Half done, these have the data in two places: what runs is theirs to say, whether their process lives or not. */
-const MOVES_DATA = ["data-move", "restore"];
+/** @typedef { { apiToken: string, alertSecrets: import("./destination.mjs").Secrets, writer: string, nomad: import("./ledger.mjs").NomadApi, consul: { address: string, token: string } }} Access */
 
 const SEVERITY = { fail: "critical", inconclusive: "warning", pass: "info" };
 
 export class Watch {
   /**
    * @param {Settings} settings
-   * @param { { apiToken: string, alertToken: string, writer: string, nomad: import("./ledger.mjs").NomadApi, consul: { address: string, token: string } }} access
+   * @param {Access} access
    * @param {Runtime} runtime
    */
   constructor(settings, access, runtime) {
+    // A guardian without a destination fails its deploy.
+    resolveUrl(settings.alerts.destination, access.alertSecrets);
     this.settings = settings;
     this.runtime = runtime;
     this.sources = new Sources(settings.sources, access, runtime.now);
     this.switches = new Switches(access.consul, settings.keys);
     this.ledger = new Ledger({ folder: settings.ledger, namespace: settings.namespace, writer: access.writer }, access.nomad, runtime);
-    this.alerts = new Alerts(settings.alerts, access.alertToken, runtime);
-    this.deadMan = new DeadMan(settings.alerts, access.alertToken, runtime);
+    this.alerts = new Alerts(settings.alerts, access.alertSecrets, runtime);
+    this.deadMan = new DeadMan(settings.alerts, access.alertSecrets, runtime);
     this.backup = new BackupWatch({ ...settings.backup, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("backup", severity, summary, facts));
     this.systemJobs = new SystemJobs({ ...settings.systemJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("system-job", severity, summary, facts));
-    const tellOfWorkers = (/** @type {string} */ severity, /** @type {string} */ summary, /** @type {Record<string, string>} */ facts) => {
-      this.ledger.append("one-worker", { severity, summary, ...facts });
-      this.alert("one-worker", severity, summary, facts);
+    /** @type {import("./incident.mjs").Notify} */
+    const notify = (kind, severity, summary, facts) => {
+      runtime.log(severity === "critical" ? "error" : "info", summary);
+      this.ledger.append(kind, { severity, summary, ...facts });
+      this.alert(kind, severity, summary, { owner: this.where().workerOwner, ...facts });
     };
-    this.oneWorker = new OneWorker(settings.sources, access.apiToken, tellOfWorkers);
-    this.noWorker = new NoWorker(this.switches, settings.keys, runtime, tellOfWorkers);
-    const busy = async () => {
-      const claim = await this.noWorker.resting(runtime.now()).catch(() => undefined);
-      return claim === "at work" || MOVES_DATA.includes(claim?.kind ?? "");
-    };
-    this.givenUpJobs = new GivenUpJobs({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("given-up", severity, summary, facts), busy);
-    this.spread = new Spread({ ...settings.spread, namespace: settings.namespace }, access.nomad, runtime, busy);
-    this.measured = new MeasuredAlerts(runtime.now, (severity, summary, facts) => this.alert("measured", severity, summary, facts));
+    this.oneWorker = new OneWorker(settings.sources, access.apiToken, (severity, summary, facts) => notify("one-worker", severity, summary, facts));
+    this.claims = new Claims(runtime.now);
+    this.observer = new Observer(settings, access, runtime.now, this.switches, this.claims);
+    this.outages = new Outages(this.observer, runtime, notify, this.ledger);
+    this.givenUpJobs = new GivenUpJobs({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("given-up", severity, summary, facts), async () => this.claims.inDowntime());
+    this.spread = new Spread({ ...settings.spread, namespace: settings.namespace }, access.nomad, runtime, async () => this.claims.conflict() !== undefined);
+    this.measured = new MeasuredAlerts(runtime.now, (severity, summary, facts) => this.alert("measured", severity, summary, facts), (labels) => this.outages.covers(labels));
+    /** The last verdict of each trigger that the operator knows of. @type {Partial<Record<TriggerName, string>>} */
+    this.reported = {};
+    /** Why the last rollback was withheld. @type {string | undefined} */
+    this.withheld = undefined;
     /** @type {Record<TriggerName, import("./verdict.mjs").Sample[]>} */
     this.samples = { duplicateIngestionRuns: [], unresolvedConvexWriteFailures: [], apiErrorRatio: [], rlErrorRatio: [] };
     /** @type {Partial<Record<TriggerName, import("./verdict.mjs").Judgement>>} */
@@ -101,7 +112,6 @@ export class Watch {
     this.judgeAll();
     // In both modes: two workers are ended, not watched.
     void this.oneWorker.look(this.judgements.duplicateIngestionRuns, this.where().workerOwner);
-    void this.noWorker.look(this.where().workerOwner);
     if (this.settings.mode === "act") await this.act();
     this.summarize();
     this.rounds += 1;
@@ -111,7 +121,29 @@ export class Watch {
 
   /** Sends what waits. */
   deliver() {
-    return Promise.all([this.ledger.backlog.flush(), this.alerts.backlog.flush(), this.deadMan.signal()]);
+    return Promise.all([this.ledger.backlog.flush(), this.alerts.backlog.flush(), this.signalHeartbeat()]);
+  }
+
+  /** @returns {Promise<void>} */
+  signalHeartbeat() {
+    return this.deadMan.signal(this.alerts.failure ? "alerts cannot be delivered" : this.outages.blindSpot());
+  }
+
+  /** Runs on a timer of its own: a round takes half a minute while the API hangs. @returns {Promise<void>} */
+  async checkOutages() {
+    const checks = Promise.all([this.observer.poll(), this.outages.sync(this.alerts.backlog.waiting.length === 0)]);
+    await Promise.race([checks, new Promise((resolve) => setTimeout(resolve, this.settings.outages.checkIntervalMs / 4))]);
+    this.outages.evaluate();
+    await Promise.all([this.alerts.backlog.flush(), this.ledger.backlog.flush()]);
+  }
+
+  /** @returns {Promise<{ alertError: string | null, heartbeatError: string | null, hasHeartbeat: boolean }>} */
+  async testAlerts() {
+    this.alert("test", "critical", "This is a test alert. An outage reaches you the same way.", {});
+    const alertError = (await this.alerts.flushNow()) ?? null;
+    this.deadMan.due = -Infinity;
+    await this.signalHeartbeat();
+    return { alertError, heartbeatError: this.deadMan.failure ?? null, hasHeartbeat: this.settings.alerts.deadManUrl !== undefined };
   }
 
   /** Reads the switches; what was last read stands while Consul does not answer, as it does for the gateway. */
@@ -150,7 +182,7 @@ export class Watch {
    */
   attributed(sample) {
     if (!this.seen) return { at: sample.at, missing: "it is not known yet where traffic goes" };
-    if (this.seen.traffic.value !== "nomad") return undefined;
+    if (this.seen.traffic.value !== "nomad" || this.claims.inDowntime()) return undefined;
     return "error" in sample && sample.error && !this.consulAnswers ? { at: sample.at, missing: "it failed while Consul did not answer either, so the fault may be this node's own network" } : sample;
   }
 
@@ -165,33 +197,45 @@ export class Watch {
       const before = this.judgements[name]?.verdict;
       const judgement = judge(this.settings.triggers[name], this.samples[name], this.runtime.now());
       this.judgements[name] = judgement;
-      if (judgement.verdict !== before) this.changed(name, before, judgement);
+      const facts = { trigger: name, previous: before ?? "none", ...judgement, threshold: this.settings.triggers[name].threshold, ...this.where() };
+      if (judgement.verdict !== before) {
+        this.runtime.log(judgement.verdict === "fail" ? "error" : "info", `${name}: ${facts.previous} -> ${judgement.verdict}: ${judgement.reason}`);
+        this.ledger.append("verdict", { ...facts, mode: this.settings.mode });
+      }
+      this.reportVerdict(name, facts);
     }
   }
 
-  /** @param {TriggerName} name @param {string | undefined} before @param {import("./verdict.mjs").Judgement} judgement */
-  changed(name, before, { verdict, value, answered, attempted, reason }) {
-    const facts = { trigger: name, verdict, previous: before ?? "none", value, threshold: this.settings.triggers[name].threshold, answered, attempted, reason, ...this.where() };
-    this.runtime.log(verdict === "fail" ? "error" : "info", `${name}: ${before ?? "none"} -> ${verdict}: ${reason}`);
-    this.ledger.append("verdict", { ...facts, mode: this.settings.mode });
-    // Every start begins without enough samples; that is no news.
-    if (before === undefined && verdict !== "fail") return;
-    this.alert("verdict", SEVERITY[verdict], `${name} is ${verdict}: ${reason}. ${this.advice(verdict)}`.trim(), facts);
+  /** @param {TriggerName} name @param {import("./verdict.mjs").Judgement} facts @returns {void} */
+  reportVerdict(name, facts) {
+    const { verdict, reason } = facts;
+    const previous = this.reported[name];
+    // Every start begins without enough samples; neither that nor the first pass is news.
+    if (previous === undefined && verdict !== "fail") return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
+    // An outage has a page of its own. A failure is still reported while a rollback is possible.
+    const isNews = previous === "fail" || (verdict === "fail" && this.settings.legacyHealthUrl !== undefined);
+    if (verdict === previous || (!isNews && this.outages.explainsErrors())) return;
+    this.reported[name] = verdict;
+    this.alert("verdict", SEVERITY[verdict], `${name} is ${verdict}: ${reason}. ${this.advice(verdict)}`.trim(), { ...facts, previous: previous ?? "none" });
   }
 
   /** @param {import("./verdict.mjs").Verdict} verdict */
   advice(verdict) {
-    if (verdict !== "fail" || this.seen?.owner.value !== "nomad") return "";
-    return this.settings.mode === "act" ? "The guardian takes worker and traffic away from Nomad now; start the legacy worker next." : "Roll the cutover back: the worker away from Nomad first, then the legacy worker, then traffic.";
+    if (verdict !== "fail" || this.seen?.owner.value !== "nomad" || !this.settings.legacyHealthUrl) return "";
+    return this.settings.mode === "act" ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert says which." : "Roll the cutover back: the worker away from Nomad first, then the legacy worker, then traffic.";
   }
 
   /** Rolls back while a trigger fails, and finishes a roll-back that began even if the trigger has recovered since. */
   async act() {
     const failing = TRIGGERS.filter((name) => this.judgements[name]?.verdict === "fail");
     const begun = this.seen !== undefined && unfinished(this.seen.owner, this.seen.traffic);
-    if (failing.length === 0 && !begun) return;
+    if (!begun && (failing.length === 0 || this.seen?.owner.value !== "nomad")) return void (this.withheld = undefined);
     const because = failing.length > 0 ? failing.map((name) => `${name}: ${this.judgements[name]?.reason}`).join("; ") : "a roll-back that began is finished";
     try {
+      const obstacle = await this.findRollbackObstacle();
+      if (obstacle && obstacle !== this.withheld) this.alert("rollback-withheld", "warning", `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`, { because });
+      this.withheld = obstacle;
+      if (obstacle) return;
       const outcome = await this.switches.rollBack(({ key, from, to }) => {
         this.moves += 1;
         this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
@@ -206,11 +250,21 @@ export class Watch {
     }
   }
 
+  /** @returns {Promise<string | undefined>} @throws {Error} when the claims cannot be read */
+  async findRollbackObstacle() {
+    const { legacyHealthUrl, sources } = this.settings;
+    if (!legacyHealthUrl) return "legacy is retired";
+    const down = await checkEndpoint(legacyHealthUrl, sources.probeTimeoutMs).then(() => undefined, () => "legacy's API is down");
+    await this.observer.readClaims();
+    return this.claims.conflict() ?? down;
+  }
+
   summarize() {
     if (this.runtime.now() < this.nextSummaryAt) return;
     this.nextSummaryAt = this.runtime.now() + this.settings.summaryIntervalMs;
     const each = Object.fromEntries(TRIGGERS.map((name) => [name, `${this.judgements[name]?.verdict}: ${this.judgements[name]?.reason}`]));
-    this.ledger.append("summary", { verdict: this.verdict(), ...each, ...this.where(), mode: this.settings.mode });
+    const { verdict, reason } = this.outages.trading ?? { verdict: "inconclusive", reason: "not checked yet" };
+    this.ledger.append("summary", { verdict: this.verdict(), ...each, trading: `${verdict}: ${reason}`, ...this.where(), mode: this.settings.mode });
   }
 
   verdict() {
@@ -249,7 +303,8 @@ export class Watch {
       revivals: this.givenUpJobs.reading(),
       spread: this.spread.reading(),
       versions: this.givenUpJobs.versions(),
-      procedures: this.noWorker.atWork,
+      procedures: [...new Set(this.claims.live().map(({ kind }) => kind))],
+      outages: this.outages.reading(),
       gauges: { last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000, ledger_waiting: this.ledger.backlog.waiting.length, alerts_waiting: this.alerts.backlog.waiting.length },
       counters: {
         rounds_total: this.rounds,

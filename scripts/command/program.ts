@@ -6,6 +6,7 @@ import type { Environment } from "../../environments/schema";
 import { version } from "../../package.json";
 import { acceptanceCommands } from "../health/acceptance/command";
 import { acceptanceDrillCommands } from "../health/acceptance/drills/command";
+import { alertsCommand } from "../health/alerts/command";
 import { cutoverCommand } from "../migration/cutover/command";
 import { dataCommand } from "../data/command";
 import { deployCommand } from "../deploy/command";
@@ -46,6 +47,7 @@ export function gvfxProgram(environment: () => Environment): Command {
     previewCommand(environment),
     doctorCommand(),
     statusCommand(own),
+    alertsCommand(environment),
     ...insideCommands(own),
     openCommand(own),
     diffCommand(own),

@@ -152,7 +152,13 @@ describe("Consul", () => {
 test("an announcement has the form of an alert; a receiver that cannot be reached is a sentence, never a failure", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
-    announcer({ destination, environment: "lab", token: async () => token, now: () => new Date(0) })("it begins");
+    announcer({
+      alerts: { destination },
+      reach: (url) => url,
+      environment: "lab",
+      readSecret: async () => token,
+      now: () => new Date(0),
+    })("it begins");
   expect(await say(`${address}/alerts`, "secret")).toBeUndefined();
   expect(JSON.parse(heard[0].body)).toEqual({
     source: "gvfx-data-move",

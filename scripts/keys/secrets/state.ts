@@ -2,6 +2,7 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
+import { needsToken } from "../../../runtime/guardian/destination.mjs";
 import { UnexpectedAnswer } from "../../systems/http";
 import type { VaultClient, VaultSecret } from "../../systems/vault";
 import { derivationOf } from "./values";
@@ -28,8 +29,11 @@ export type KeyValue = Pick<VaultClient, "readSecret" | "writeSecret">;
 
 /** Optional by the catalog, and needed by what the environment asks for. */
 function neededBy(env: Environment): ReadonlySet<string> {
-  const { s3, clusterSnapshots } = env.dataPlane.backup;
+  const { s3, clusterSnapshots, deadManUrl } = env.dataPlane.backup;
+  const urls = [env.alerts.destination, env.alerts.deadManUrl, deadManUrl];
   return new Set([
+    ...urls.flatMap((url) => (typeof url === "object" ? [url.secret] : [])),
+    ...(needsToken(env.alerts) ? ["ALERT_TOKEN"] : []),
     ...(s3 ? ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] : []),
     ...(clusterSnapshots.consul.permitted ? ["CONSUL_SNAPSHOT_TOKEN"] : []),
   ]);

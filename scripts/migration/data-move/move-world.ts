@@ -28,7 +28,6 @@ import { legacyHostOf } from "./world/legacy";
 import { timescale } from "./world/timescale";
 
 const API_TOKEN = "API_TOKEN";
-const ALERT_TOKEN = "ALERT_TOKEN";
 
 export interface MoveAccess {
   /** A checkout of the app to deploy from. */
@@ -117,9 +116,10 @@ export async function moveWorld(
         run,
       }),
     announce: announcer({
-      destination: alertDestination(door),
+      alerts: env.alerts,
+      reach: (url) => alertDestination(door, url),
       environment: env.name,
-      token: async () => variables[ALERT_TOKEN]?.trim() || (await vault(ALERT_TOKEN)),
+      readSecret: async (field) => variables[field]?.trim() || (await vault(field)),
       now: () => new Date(),
       signal,
     }),
@@ -159,8 +159,7 @@ async function vaultSecret(door: Door, field: string): Promise<string | undefine
 }
 
 /** As it is reached from here. */
-function alertDestination({ env, urls }: Door): string {
-  const { destination } = env.alerts;
+function alertDestination({ urls }: Door, destination: string): string {
   const { origin, hostname: address, port } = new URL(destination);
   try {
     const [reached] = urls("what receives alerts", [{ name: "exchange", address, port: Number(port), url: origin }]);

@@ -1,38 +1,44 @@
 /** Tells the receivers of the guardian's alerts that a freeze begins, in the same form. */
+import { buildAlertRequest, needsToken, type DestinationSettings } from "../../../../runtime/guardian/destination.mjs";
 import { request } from "../../../systems/http";
 import type { World } from "../world";
 
-/** @param token undefined: no alert is sent, and the reason is returned */
 export function announcer({
-  destination,
+  alerts,
   environment,
-  token,
+  readSecret,
+  reach,
   now,
   signal,
 }: {
-  readonly destination: string;
+  readonly alerts: DestinationSettings;
   readonly environment: string;
-  readonly token: () => Promise<string | undefined>;
+  readonly readSecret: (field: string) => Promise<string | undefined>;
+  /** Translates the destination's URL for this machine. */
+  readonly reach: (url: string) => string;
   readonly now: () => Date;
   readonly signal?: AbortSignal;
 }): World["announce"] {
   return async (message) => {
     try {
-      const bearer = await token();
-      if (!bearer) return "ALERT_TOKEN is not set";
-      const alert = {
+      const secrets = {
+        ALERT_TOKEN: await readSecret("ALERT_TOKEN"),
+        ALERT_URL: typeof alerts.destination === "string" ? undefined : await readSecret("ALERT_URL"),
+      };
+      if (needsToken(alerts) && !secrets.ALERT_TOKEN) return "ALERT_TOKEN is not set";
+      const { url, headers, body } = buildAlertRequest(alerts, secrets, {
         source: "gvfx-data-move",
         environment,
         at: now().toISOString(),
         kind: "data-move",
         severity: "info",
         summary: message,
-      };
-      const { status } = await request(destination, {
+      });
+      const { status } = await request(reach(url.href), {
         method: "POST",
         signal,
-        headers: { "content-type": "application/json", authorization: `Bearer ${bearer}` },
-        body: JSON.stringify(alert),
+        headers: { "content-type": "application/json", ...headers },
+        body,
       });
       return status >= 200 && status <= 299 ? undefined : `the alert destination answered ${status}`;
     } catch (error) {

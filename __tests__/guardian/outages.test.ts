@@ -1,0 +1,217 @@
+/** Paging, on a simulated clock, with production's timings. Consul, Nomad and the services are doubles. */
+import { outageSettings } from "../../constructs/jobs/guardian-outages";
+import { Claims } from "../../runtime/guardian/claims.mjs";
+import { Observer } from "../../runtime/guardian/observer.mjs";
+import { Outages } from "../../runtime/guardian/outages.mjs";
+import { Switches } from "../../runtime/guardian/rollback.mjs";
+import { environment } from "../jobs/worked-example";
+import { ConsulKv, double, KEYS, type Double } from "./doubles";
+
+const SETTINGS = outageSettings(environment);
+const CLAIM = { kind: "cutover", by: "operator@laptop", run: "r" };
+
+let now: number;
+let server: Double;
+let kv: ConsulKv;
+let down: Set<string>;
+let dataAt: number;
+let stored: string | undefined;
+let delivered: boolean;
+let alerts: Record<string, string>[];
+let evidence: unknown[];
+let outages: Outages;
+
+function startGuardian() {
+  const endpoints = SETTINGS.endpoints.map((endpoint) => ({ ...endpoint, url: `${server.url}/${endpoint.id}` }));
+  const sources = { api: server.url, probeTimeoutMs: 30_000, readTimeoutMs: 30_000 };
+  const access = { address: server.url, token: "" };
+  const observer = new Observer(
+    { namespace: "gvfx", keys: KEYS, sources, outages: { ...SETTINGS, endpoints } } as never,
+    { nomad: access, apiToken: "" } as never,
+    () => now,
+    new Switches(access, KEYS),
+    new Claims(() => now),
+  );
+  outages = new Outages(
+    observer,
+    { now: () => now, log: () => undefined },
+    (kind, severity, summary, facts) => alerts.push({ kind, severity, summary, ...facts }),
+    { append: (_kind, { verdict }) => evidence.push(verdict) },
+  );
+}
+
+async function advance(seconds: number, eachCheck = () => {}) {
+  for (const end = now + seconds * 1_000; now < end;) {
+    now += SETTINGS.checkIntervalMs;
+    eachCheck();
+    if (!down.has("worker") && !down.has("exchange")) dataAt = now;
+    kv.leaseHeld = !down.has("worker") && !down.has("lease");
+    await Promise.all([outages.observer.poll(), outages.sync(delivered)]);
+    outages.evaluate();
+  }
+}
+const renew = (claim: object) => () => kv.set(KEYS.claims, JSON.stringify([{ ...CLAIM, beat: now, ...claim }]));
+const downtime = (seconds: number) => ({ downtime: { step: "stop", until: new Date(now + seconds * 1_000) } });
+const severities = () => alerts.map(({ severity }) => severity);
+const ok = (body: unknown) => ({ status: 200, body });
+
+beforeEach(async () => {
+  [now, down, stored, delivered, alerts, evidence] = [Date.UTC(2026, 0), new Set(), undefined, true, [], []];
+  kv = new ConsulKv({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
+  kv.outage = () => down.has("consul");
+  server = await double((request) => {
+    const { path, method, body } = request;
+    if (path.startsWith("/v1/kv/")) return kv.answer(request);
+    if (down.has(path.startsWith("/v1/") ? "nomad" : path.slice(1))) return { status: 503 };
+    if (method === "PUT") stored = body;
+    if (path.startsWith("/v1/var/")) return stored ? ok(stored) : { status: 404 };
+    if (path === "/v1/nodes")
+      return ok([
+        { Name: "server-2", Status: "down" },
+        { Name: "server-2", Status: down.has("heartbeat") ? "disconnected" : "ready" },
+      ]);
+    if (path === "/data-sources/status")
+      return ok([{ source_type: "bingx_orderbook", last_seen_at: new Date(dataAt), freshness_threshold_seconds: 60 }]);
+    return ok(path === "/agent/config" ? { kill_switch: down.has("kill-switch") } : { Stop: true });
+  });
+  startGuardian();
+  await advance(4);
+});
+afterEach(() => server.close());
+
+test.each([
+  ["worker", "", "worker"],
+  ["exchange", "", "data"],
+  ["data-sources/status", "", "data"],
+  ["kill-switch", "", "kill-switch"],
+  ["consul worker api service:postgres", "consul", "worker"],
+  ["node:server-1 service:postgres service:convex exchange", "node:server-1", ""],
+  ["vault worker", "vault", "worker"],
+  ["nomad", "nomad", ""],
+  ...SETTINGS.endpoints.map(({ id, gateway }) => (gateway ? [id, "", id] : [id, id, ""])),
+])("%s down: one page within 40 s, and one resolution", async (faults, causes, symptoms) => {
+  down = new Set(faults.split(" "));
+  await advance(40);
+  expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
+  expect(outages.reading()).toContain(causes || symptoms);
+  await advance(32);
+  down.clear();
+  await advance(20);
+  expect(severities()).toEqual(["critical", "info"]);
+  expect(outages.reading()).toEqual([]);
+});
+
+test("a short restart pages nobody, but is recorded for the watch", async () => {
+  down.add("worker");
+  await advance(16);
+  down.clear();
+  await advance(40);
+  expect([alerts, evidence]).toEqual([[], ["pass", "fail", "pass"]]);
+});
+
+test("a crash loop pages, and does not resolve between crashes", async () => {
+  await advance(60, () => void (down.delete("worker") || down.add("worker")));
+  expect(severities()).toEqual(["critical"]);
+});
+
+test.each(["cutover", "backfill", "deploy", "drill"])(
+  "a %s claim without downtime suppresses nothing",
+  async (kind) => {
+    down.add("worker");
+    await advance(24, renew({ kind }));
+    expect(alerts).toMatchObject([{ kind: "one-worker", summary: expect.stringContaining("gvfx-worker is stopped") }]);
+    expect(outages.observer.claims.inDowntime()).toBe(false);
+  },
+);
+
+test.each(["its limit", "its process"])("a planned downtime ends with %s", async (end) => {
+  const beat = renew(downtime(end === "its limit" ? 60 : 3_600));
+  down.add("worker").add("service:postgres");
+  await advance(60, beat);
+  expect(alerts).toEqual([]);
+  await advance(36, end === "its limit" ? beat : undefined);
+  expect(severities()).toEqual(["critical"]);
+});
+
+test("a planned downtime neither hides a lost node nor resolves an outage", async () => {
+  down.add("worker");
+  await advance(24);
+  down.add("node:server-2");
+  await advance(40, renew(downtime(600)));
+  expect(alerts).toMatchObject([{ symptoms: "worker" }, { severity: "critical", causes: "node:server-2" }]);
+});
+
+test("a node that stays down hides neither the failover nor the next outage", async () => {
+  down.add("node:server-2").add("worker");
+  await advance(24);
+  down.delete("worker");
+  await advance(16);
+  down.add("worker");
+  await advance(24);
+  expect(severities()).toEqual(["critical", "warning", "critical"]);
+});
+
+test("the replacement of a guardian that was lost with its node pages on its first check", async () => {
+  down.add("heartbeat");
+  startGuardian();
+  await advance(4);
+  expect(alerts).toMatchObject([{ causes: "node:server-2" }]);
+  expect(["server-2", "witness"].map((node) => outages.covers({ alertname: "NodeAway", node }))).toEqual([true, false]);
+});
+
+test.each([
+  [true, ["critical", "info"]],
+  [false, ["critical", "critical", "info"]],
+])("after a restart, a page is repeated only if it was still queued (delivered: %s)", async (sent, expected) => {
+  delivered = sent;
+  down.add("vault");
+  await advance(28);
+  startGuardian();
+  await advance(28);
+  down.clear();
+  await advance(16);
+  expect(severities()).toEqual(expected);
+});
+
+test("a legacy worker without the lease is judged by its data", async () => {
+  kv.set(KEYS.workerOwner, "legacy");
+  down.add("lease");
+  await advance(40);
+  expect(alerts).toEqual([]);
+  down.add("worker");
+  await advance(88);
+  expect(alerts).toMatchObject([{ symptoms: "data" }]);
+});
+
+test("no owner pages, and giving the worker to legacy resolves nothing until data arrives", async () => {
+  kv.set(KEYS.workerOwner, "nobody");
+  down.add("worker").add("lease");
+  await advance(24);
+  kv.set(KEYS.workerOwner, "legacy");
+  await advance(28);
+  expect(severities()).toEqual(["critical"]);
+  down.delete("worker");
+  await advance(20);
+  expect(severities()).toEqual(["critical", "info"]);
+});
+
+test("an unreadable Consul is no evidence of trading, and withholds the heartbeat", async () => {
+  expect(outages.blindSpot()).toBeUndefined();
+  down.add("consul");
+  await advance(16);
+  expect([evidence, outages.blindSpot()]).toEqual([["pass", "inconclusive"], "consul cannot be read"]);
+  expect(outages.observer.claims.conflict()).toBe("the claims cannot be read");
+});
+
+test.each([
+  [[{ ...CLAIM, beat: 1 }], false],
+  [[{ ...CLAIM, beat: 1, downtime: {} }], true],
+  [[{ ...CLAIM, kind: "deploy", beat: 1 }], true],
+  [[{ ...CLAIM, kind: "deploy", beat: null }], false],
+  [[{ ...CLAIM, kind: "restore", beat: null }], true],
+  ["20260101T120000Z on laptop", true],
+])("claims %j forbid a rollback: %s", (value, forbidden) => {
+  const claims = new Claims(() => now);
+  claims.update(typeof value === "string" ? value : JSON.stringify(value));
+  expect(claims.conflict() !== undefined).toBe(forbidden);
+});

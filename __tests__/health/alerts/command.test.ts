@@ -1,0 +1,36 @@
+/** `gvfx alerts test`. Nomad and SSH are doubles; the lifecycle test has the real ones. */
+import { Command } from "commander";
+import { alertsCommand } from "../../../scripts/health/alerts/command";
+import { parsed } from "../../command/parsed";
+import { environment } from "../../jobs/worked-example";
+
+const GUARDIAN = {
+  id: "a",
+  jobId: "gvfx-guardian",
+  node: "server-2",
+  status: "running",
+  tasks: [{ name: "guardian", state: "running" }],
+};
+const reply = (result: object) =>
+  JSON.stringify({ alertError: null, heartbeatError: null, hasHeartbeat: true, ...result });
+
+afterEach(() => void (process.exitCode = undefined));
+
+test.each([
+  ["both accepted", reply({}), 0, "heartbeat was accepted"],
+  ["no heartbeat configured", reply({ hasHeartbeat: false }), 0, "deadManUrl is not set"],
+  ["alert rejected", reply({ alertError: "the destination answered 404" }), 1, "404"],
+  ["heartbeat withheld", reply({ heartbeatError: "withheld: consul cannot be read" }), 1, "consul"],
+  ["no guardian", undefined, 1, "deploy cutover"],
+  ["a guardian of an earlier release", "not found", 2, "deploy cutover"],
+])("%s", async (_case, output, status, text) => {
+  const lines: string[] = [];
+  const write = (line: string) => void lines.push(line);
+  const command = alertsCommand(() => environment, {
+    write,
+    nomad: () => ({ allocations: async () => (output ? [GUARDIAN as never] : []) }),
+    script: async () => [output!],
+  });
+  await parsed(new Command().addCommand(command), ["alerts", "test"], write);
+  expect([process.exitCode, lines.join("\n")]).toEqual([status, expect.stringContaining(text)]);
+});

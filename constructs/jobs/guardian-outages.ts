@@ -1,0 +1,54 @@
+/** What the guardian checks for outages, and how soon it pages (runtime/guardian/outages.mjs). */
+import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { INCIDENTS_VARIABLE } from "../../contracts/variables";
+import type { Environment } from "../../environments/schema";
+import type { OutageSettings } from "../../runtime/guardian/observer.mjs";
+import { SIDE_HEADER } from "../gateway/haproxy";
+import { serviceUrl } from "./app-environment";
+
+/** Several checks must fail before a page. */
+const CHECK_INTERVAL = Duration.seconds(4);
+/** A deploy or a restart of the worker, lock delay included, is over by then. */
+const PAGE_AFTER = Duration.seconds(20);
+/** More than two checks: one lucky response resolves nothing. */
+const RESOLVE_AFTER = Duration.seconds(10);
+/** Beyond the worker's flush interval. Leaves time to reconnect to the exchange, and to page within a minute. */
+const MAX_SILENCE = Duration.seconds(35);
+
+export function outageSettings(env: Environment): OutageSettings {
+  const { node } = env.dataPlane;
+  const { BINGX_WS_ENABLED = "true", BINGX_WS_FLUSH_INTERVAL_MS = "1000" } = env.tuning.worker;
+  const streams = /^(1|true|yes|on)$/i.test(BINGX_WS_ENABLED);
+  const host = (service: "postgres" | "objectstore"): string =>
+    `${serviceName(service)}.service.${env.consul.domain}:${env.ports[service]}`;
+  return {
+    // Causes come before what depends on them.
+    endpoints: [
+      ...env.nodes.map(({ name, tailnetAddress }) => ({
+        id: `node:${name}`,
+        title: `${name === node ? "The data node" : "Node"} ${name}`,
+        url: `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}/v1/agent/health?type=client`,
+      })),
+      { id: "vault", title: "Vault", url: new URL("/v1/sys/health", env.vault.address).href },
+      { id: "service:postgres", title: "Postgres", node, url: `postgres://${host("postgres")}` },
+      {
+        id: "service:objectstore",
+        title: "The object store",
+        node,
+        url: `http://${host("objectstore")}/minio/health/live`,
+      },
+      { id: "service:convex", title: "Convex", node, url: `${serviceUrl(env, "convex")}/version` },
+      { id: "api", title: "The API", gateway: true, url: `${serviceUrl(env, "api")}/health` },
+      { id: "frontend", title: "The frontend", gateway: true, url: `${serviceUrl(env, "frontend")}/` },
+      { id: "rl-service", title: "The RL service", gateway: true, url: `${serviceUrl(env, "rl-service")}/health` },
+    ],
+    workerJob: JOBS.worker,
+    sideHeader: SIDE_HEADER,
+    variable: INCIDENTS_VARIABLE,
+    checkIntervalMs: CHECK_INTERVAL.milliseconds,
+    pageAfterMs: PAGE_AFTER.milliseconds,
+    resolveAfterMs: RESOLVE_AFTER.milliseconds,
+    ...(streams ? { maxSilenceMs: MAX_SILENCE.milliseconds + Number(BINGX_WS_FLUSH_INTERVAL_MS) } : {}),
+  };
+}

@@ -1,0 +1,117 @@
+/** Delivers an alert in the format that its destination accepts. Used by the guardian, the backup and the CLI. */
+import { call } from "./http.mjs";
+
+/** @typedef {"json" | "slack" | "discord" | "telegram" | "ntfy"} Format */
+/** A URL, or the name of the secret that holds it. @typedef {string | { secret: string }} UrlSource */
+/** @typedef { { destination: UrlSource, format?: Format, deadManUrl?: UrlSource }} DestinationSettings */
+/** @typedef { { source: string, environment: string, namespace?: string, mode?: string, at: string, kind: string, severity: string, summary: string }} Alert */
+/** @typedef {Readonly<Record<string, string | undefined>>} Secrets */
+
+export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
+const TIMEOUT_MS = 10_000;
+/** @type {Readonly<Record<string, Format>>} */
+const FORMAT_BY_HOST = { "hooks.slack.com": "slack", "discord.com": "discord", "discordapp.com": "discord", "api.telegram.org": "telegram", "ntfy.sh": "ntfy" };
+/** @type {Readonly<Record<string, string>>} */
+const NTFY_PRIORITY = { critical: "5", warning: "4" };
+/** @type {Readonly<Record<string, string>>} */
+const SLACK_ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
+const DISCORD_SUPPRESS_EMBEDS = 4;
+
+/** The destination responded, but did not accept the request. */
+export class Rejected extends Error {
+  /** @param {import("./http.mjs").Answer} response */
+  constructor({ status, retryAfter }) {
+    super(`the destination answered ${status}`);
+    this.status = status;
+    this.retryAfterMs = Number(retryAfter) * 1_000 || 0;
+  }
+}
+
+/** @param {string | URL} url @returns {Format} */
+function detectFormat(url) {
+  return FORMAT_BY_HOST[new URL(url).hostname] ?? "json";
+}
+
+/** @param {DestinationSettings} settings @returns {boolean} whether nothing but ALERT_TOKEN authenticates an alert */
+export function needsToken({ destination, format }) {
+  return typeof destination === "string" && (format ?? detectFormat(destination)) === "json";
+}
+
+/** @param {UrlSource} source @param {Secrets} secrets @returns {URL} @throws {Error} that does not quote the secret */
+export function resolveUrl(source, secrets) {
+  if (typeof source === "string") return new URL(source);
+  const value = secrets[source.secret]?.trim() ?? "";
+  const url = URL.canParse(value) ? new URL(value) : undefined;
+  const [, second] = /^100\.(\d+)\.\d+\.\d+$/.exec(url?.hostname ?? "") ?? [];
+  const isPrivate = (Number(second) >= 64 && Number(second) <= 127) || url?.hostname === "127.0.0.1";
+  if (url?.protocol === "https:" || (url?.protocol === "http:" && isPrivate)) return url;
+  throw new Error(`${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`);
+}
+
+/**
+ * Escapes text and cuts it to a size in UTF-8 bytes, which also satisfies a limit in characters. Never splits an escape.
+ * @param {string} text @param {number} maxBytes @param {(character: string) => string} [escape] @returns {string}
+ */
+function fitText(text, maxBytes, escape = (character) => character) {
+  let room = maxBytes - Buffer.byteLength("…");
+  const parts = [...text].map(escape);
+  const end = parts.findIndex((part) => (room -= Buffer.byteLength(part)) < 0);
+  return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
+}
+
+/**
+ * Summaries quote other programs' errors, so markup and mentions are disabled in every format.
+ * @param {DestinationSettings} settings @param {Secrets} secrets @param {Alert} alert
+ * @returns { { url: URL, body: string, headers?: Record<string, string> }}
+ */
+export function buildAlertRequest(settings, secrets, alert) {
+  const url = resolveUrl(settings.destination, secrets);
+  const text = `${alert.severity.toUpperCase()} ${alert.environment}, ${alert.at.slice(0, 19).replace("T", " ")} UTC\n${alert.summary}`;
+  switch (settings.format ?? detectFormat(url)) {
+    case "json":
+      return { url, body: JSON.stringify(alert), headers: authorize(secrets) };
+    case "slack":
+      return { url, body: JSON.stringify({ text: fitText(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character), mrkdwn: false, unfurl_links: false }) };
+    case "discord": {
+      // Without `wait`, Discord confirms a message before it has stored it.
+      url.searchParams.set("wait", "true");
+      const content = fitText(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
+      return { url, body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }) };
+    }
+    case "telegram": {
+      url.searchParams.delete("parse_mode");
+      const parameters = Object.fromEntries(url.searchParams);
+      if (!parameters.chat_id) throw new Error("The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>");
+      url.search = "";
+      return { url, body: JSON.stringify({ ...parameters, text: fitText(text, 4_096), link_preview_options: { is_disabled: true } }) };
+    }
+    case "ntfy":
+      // From 4,096 bytes on, ntfy turns the message into an attachment.
+      return { url, body: fitText(text, 4_000), headers: { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert.severity] ?? "3", ...authorize(secrets) } };
+  }
+}
+
+/** @param {DestinationSettings} settings @param {Secrets} secrets @param {Alert} alert @returns {Promise<void>} @throws {Error} unless it was accepted */
+export async function sendAlert(settings, secrets, alert) {
+  const { url, ...request } = buildAlertRequest(settings, secrets, alert);
+  expectSuccess(await call(url.href, { method: "POST", ...request, timeoutMs: TIMEOUT_MS }));
+}
+
+/** @param {DestinationSettings} settings @param {Secrets} secrets @returns {Promise<void>} @throws {Error} unless it was accepted */
+export async function sendHeartbeat({ deadManUrl, destination }, secrets) {
+  if (!deadManUrl) return;
+  const url = resolveUrl(deadManUrl, secrets);
+  // The token goes only to the origin that it belongs to.
+  const headers = url.origin === resolveUrl(destination, secrets).origin ? authorize(secrets) : {};
+  expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }));
+}
+
+/** @param {Secrets} secrets @returns {Record<string, string>} */
+function authorize({ ALERT_TOKEN }) {
+  return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
+}
+
+/** @param {import("./http.mjs").Answer} response @returns {void} */
+function expectSuccess(response) {
+  if (response.status < 200 || response.status > 299) throw new Rejected(response);
+}

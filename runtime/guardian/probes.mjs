@@ -1,0 +1,31 @@
+/** Health checks of single endpoints. */
+import { connect } from "node:net";
+import { call } from "./http.mjs";
+
+/** Postgres answers an SSLRequest with one byte, before any login. A frozen server still accepts connections. */
+const SSL_REQUEST = Buffer.from("0000000804d2162f", "hex");
+
+/** @param {string} url http, https or postgres @param {number} timeoutMs @returns {Promise<void>} @throws {Error} unless it is healthy */
+export async function checkEndpoint(url, timeoutMs) {
+  if (url.startsWith("postgres:")) return checkPostgres(new URL(url), timeoutMs);
+  // Nomad and Vault have private CAs. No credential is sent, and only the status is read.
+  const { status } = await call(url, { timeoutMs, verifyTls: false });
+  if (status >= 500) throw new Error(`status ${status}`);
+}
+
+/** @param {URL} url @param {number} timeoutMs @returns {Promise<void>} */
+function checkPostgres({ hostname, port }, timeoutMs) {
+  return new Promise((resolve, reject) => {
+    const socket = connect(Number(port), hostname, () => socket.write(SSL_REQUEST));
+    const finish = (/** @type {Error | undefined} */ error) => {
+      clearTimeout(timer);
+      if (error) reject(error);
+      else resolve();
+      socket.destroy();
+    };
+    const timer = setTimeout(() => finish(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+    socket.on("data", () => finish(undefined));
+    socket.on("error", finish);
+    socket.on("close", () => finish(new Error("the connection was closed")));
+  });
+}

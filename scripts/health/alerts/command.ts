@@ -1,0 +1,79 @@
+/** `gvfx alerts test`: has the running guardian send an alert, with its own secrets, queue and network path. */
+import { Command } from "commander";
+import { z } from "zod";
+import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";
+import { quoted } from "../../../contracts/shell";
+import type { Environment } from "../../../environments/schema";
+import { framed, Refusal, type Surroundings } from "../../command/frame";
+import { gvfxFor } from "../../command/invocation";
+import { parseJson } from "../../command/json";
+import { STATUS } from "../../command/status";
+import type { Door } from "../../systems/door";
+import { NomadClient } from "../../systems/nomad/client";
+import { runScript } from "../../systems/ssh";
+import { runningTasks } from "../inside/tasks";
+
+export interface AlertsSurroundings extends Surroundings {
+  /** @default the environment's Nomad */
+  readonly nomad?: (door: Door) => Pick<NomadClient, "allocations">;
+  /** @default SSH */
+  readonly script?: typeof runScript;
+}
+
+const resultSchema = z.object({
+  alertError: z.string().nullable(),
+  heartbeatError: z.string().nullable(),
+  hasHeartbeat: z.boolean(),
+});
+
+/** Runs in the guardian's container: the route accepts requests from loopback only. */
+const REQUEST = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
+
+export function alertsCommand(environment: () => Environment, surroundings: AlertsSurroundings = {}): Command {
+  const { nomad = (door) => new NomadClient(door.nomad("reader")), script = runScript } = surroundings;
+  const alerts = new Command("alerts").description("check that alerts reach you");
+  alerts
+    .command("test")
+    .description("have the guardian send a critical test alert and a heartbeat")
+    .option("--json", "for programs", false)
+    .addHelpText(
+      "after",
+      `
+NOMAD_TOKEN (the reader's is enough) finds the guardian; the SSH agent's key opens its node. The lab needs neither.
+Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test could not run.`,
+    )
+    .action(
+      framed(
+        environment,
+        surroundings,
+      )(async ({ env, door, answer }) => {
+        const gvfx = gvfxFor(env.name);
+        const [task] = runningTasks(await nomad(door).allocations(), env.nodes, JOBS.guardian);
+        if (!task)
+          throw new Refusal(`${JOBS.guardian} is not running, so no outage is reported.\nFix: ${gvfx} deploy cutover`);
+        const command = ["docker", "exec", task.container, "bun", "-e", REQUEST].map(quoted).join(" ");
+        const output = await script(door.machine(task.node.name), `${command}\n`);
+        const result = resultSchema.safeParse(parseJson(output.join(""))).data;
+        if (!result)
+          throw new Error(
+            `The deployed guardian does not support test alerts, so none was sent.\nFix: ${gvfx} deploy cutover`,
+          );
+        const passed = result.alertError === null && result.heartbeatError === null;
+        answer({ passed, ...result }, formatResult(result, gvfx));
+        return passed ? STATUS.well : STATUS.notWell;
+      }),
+    );
+  return alerts;
+}
+
+function formatResult(
+  { alertError, heartbeatError, hasHeartbeat }: z.infer<typeof resultSchema>,
+  gvfx: string,
+): string {
+  if (alertError !== null)
+    return `The test alert was not delivered: ${alertError}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/alerts.md)`;
+  const accepted = "The destination accepted the test alert. Check that your phone shows it.";
+  if (heartbeatError !== null)
+    return `${accepted}\nThe heartbeat was ${heartbeatError}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;
+  return `${accepted}\n${hasHeartbeat ? "The heartbeat was accepted." : "alerts.deadManUrl is not set: the loss of both app nodes would go unreported."}`;
+}
