@@ -64,6 +64,11 @@ test("what could not be judged halts nobody", async () => {
   expect([posts(), told]).toEqual([0, []]);
 });
 
+test("before the cutover the configuration is not read without cause, since a read creates it", async () => {
+  await guard.look(judged("pass"), "legacy");
+  expect(api.requests).toEqual([]);
+});
+
 describe("beside the app's circuit breaker", () => {
   const BREAKER = "account_risk_circuit_breaker";
   const clear = () => (killSwitch = { on: false, reason: undefined });

@@ -5,7 +5,7 @@
  */
 
 const MINUTE_MS = 60_000;
-/** The app's default for DATA_SOURCE_MONITOR_INTERVAL_MIN. */
+/** The app's default interval. */
 const DEFAULT_INTERVAL_MS = 5 * MINUTE_MS;
 /** In intervals. A pass reads the store before it takes its timestamp. */
 const JITTER = 0.1;
@@ -19,7 +19,7 @@ const MIN_RETENTION = 1.25;
 /** @typedef { { pair?: string, source_type?: string, last_seen_at?: string | null, updated_at?: string | null }} StatusRow */
 
 export class MonitorPasses {
-  /** @param {number} [intervalMs] the worker's DATA_SOURCE_MONITOR_INTERVAL_MIN */
+  /** @param {number} [intervalMs] the interval of the worker's data source monitor */
   constructor(intervalMs = DEFAULT_INTERVAL_MS) {
     this.intervalMs = intervalMs;
     /** @type {StatusRow | undefined} */

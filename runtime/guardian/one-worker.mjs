@@ -39,7 +39,7 @@ export class OneWorker {
       // With `missingData: "fail"` a verdict also fails without a value: that is unreadable data, not a second worker.
       if (duplicates.verdict === "fail" && duplicates.value !== null) return await this.haltAndAlert(duplicates.reason, owner);
       // A failure leaves `hold` as it is for the next round, and an API that is down has its own alert.
-      await this.keepHalt().catch(() => undefined);
+      await this.keepHalt(owner).catch(() => undefined);
       if (duplicates.verdict !== "pass" || this.halted === "no") return;
       this.halted = "no";
       const trading = this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
@@ -69,9 +69,10 @@ export class OneWorker {
     }
   }
 
-  /** Takes the switch back from the circuit breaker, so that only an operator ends a halt. */
-  async keepHalt() {
-    if (this.hold === "none") return;
+  /** Takes the switch back from the circuit breaker, so that only an operator ends a halt. @param {string} owner */
+  async keepHalt(owner) {
+    // Reading the configuration creates one if there is none, which must not happen before the data has moved.
+    if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
     const holder = await this.readSwitch();
     if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";
     else if (holder === "breaker" || (holder === "off" && this.hold === "due")) await this.setSwitch();

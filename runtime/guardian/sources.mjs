@@ -14,7 +14,7 @@ import { failedRuns, provesFreshness, unresolvedRetries } from "./runs.mjs";
  * @property {number} readTimeoutMs
  * @property {number} runTimeoutMs the app's own time after which an unfinished run is abandoned
  * @property {number} lookBackMs how far back a given-up write counts
- * @property {number} [monitorIntervalMs] the worker's DATA_SOURCE_MONITOR_INTERVAL_MIN; the app's default when absent
+ * @property {number} [monitorIntervalMs] the interval of the worker's data source monitor; the app's default when absent
  */
 
 /** Most rows that the API gives in one page, and the pages that are read at most: 1,000 runs in one window are beyond any worker. */
