@@ -101,7 +101,6 @@ export class FoundationStack extends PlatformStack {
         consul: agentTokens.tokensFor(node.name),
       }),
       sshPrivateKey: login?.sshPrivateKey,
-      machineIds: login?.machines,
       dependsOn: before,
     });
 
@@ -128,7 +127,8 @@ export class FoundationStack extends PlatformStack {
       ...workloads,
       domain: consul.domain,
       appNodes,
-      guardianMode: environment.cutover.guardianMode,
+      // A retired legacy host is no rollback target, so the guardian needs no write access.
+      guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,
     });
 
     new TerraformOutput(this, "nomad-ca", {

@@ -8,6 +8,7 @@ import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import { ConsulServers } from "../constructs/lab/consul-servers";
 import { LabAuthority } from "../constructs/lab/authority";
+import { HostKey } from "../constructs/lab/host-key";
 import type { LabLogin } from "../constructs/lab/login";
 import { LabMachine } from "../constructs/lab/machine";
 import { LabNodes, LabSsh } from "../constructs/lab/nodes";
@@ -101,17 +102,26 @@ export class LabStack extends PlatformStack {
         container: { init: true },
       });
 
+    const servers = Object.entries({ ...machines, [witness.name]: third });
     this.login = {
-      hostKeys: Object.fromEntries([...nodes, witness].map(({ name }) => [name, ssh.hostKeys[name]])),
-      machines: Object.fromEntries(
-        Object.entries({ ...machines, [witness.name]: third }).map(([name, { container }]) => [name, container.id]),
+      hostKeys: Object.fromEntries(
+        servers.map(([name, { container }]) => [
+          name,
+          new HostKey(this, `ssh-host-${name}`, { name, containerId: container.id }).publicKey,
+        ]),
       ),
+      machines: Object.fromEntries(servers.map(([name, { container }]) => [name, container.id])),
       sshPrivateKey: ssh.privateKey,
     };
     this.outputs(
       {
         ca: authority.caPem,
-        ...Object.fromEntries(Object.entries(ssh.hostKeys).map(([machine, key]) => [`host-key-${machine}`, key])),
+        ...Object.fromEntries(
+          Object.entries({ ...ssh.hostKeys, ...this.login.hostKeys }).map(([machine, key]) => [
+            `host-key-${machine}`,
+            key,
+          ]),
+        ),
       },
       false,
     );

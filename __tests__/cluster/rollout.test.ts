@@ -117,6 +117,7 @@ test("the state is given hashes: of a bundle no more than that", () => {
     expect(step.triggers_replace).toEqual({
       bundle: expect.stringMatching(/^\$\{nonsensitive\(sha256\(local\.nodes_bundle-[\w-]+\)\)\}$/),
       settings: expect.stringMatching(/^\$\{sha256\(local\.nodes_settings-[\w-]+\)\}$/),
+      hostKey: expect.stringMatching(/^\$\{sha256\(.+\)\}$/),
       script: expect.stringMatching(/^\$\{sha256\(local\.nodes_script_\w+\)\}$/),
     });
   }
@@ -148,4 +149,16 @@ test("a witness that Vultr makes: its address and key run through every part as 
   expect(text.find(([name]) => name.startsWith("nodes_bundle-server-1"))![1]).toContain(
     '"${terraform_data.address.output}"',
   );
+});
+
+test("a replacement with the old name and address gets its bundle, and no other node does", () => {
+  const before = cluster();
+  const all = before.all.map((node) =>
+    node.name === "server-2" ? { ...node, ssh: { ...node.ssh, hostKey: "ssh-ed25519 AAAAnew" } } : node,
+  );
+  const [old, next] = [before, { ...before, all }].map((one) => rollout(one).steps);
+  const changed = Object.keys(old).filter(
+    (id) => JSON.stringify(old[id].triggers_replace) !== JSON.stringify(next[id].triggers_replace),
+  );
+  expect(changed.sort()).toEqual(["start-server-2", "turn-server-2"]);
 });

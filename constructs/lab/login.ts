@@ -5,7 +5,7 @@ import { FromOtherStack } from "../state/platform-stack";
 export interface LabLogin {
   /** Public host keys by machine. */
   readonly hostKeys: Readonly<Record<string, string>>;
-  /** Ids of the machines by name: one that was made anew has nothing of what was delivered to it. */
+  /** Container ids by machine. The witness's stands in for the id of its Vultr instance. */
   readonly machines: Readonly<Record<string, string>>;
   /** OpenSSH private key that every machine admits. Sensitive. */
   readonly sshPrivateKey: string;

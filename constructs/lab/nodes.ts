@@ -117,7 +117,7 @@ export class LabNodes extends Construct {
 export class LabSsh extends Construct {
   /** OpenSSH private key. Sensitive. */
   readonly privateKey: string;
-  /** Public host keys by machine. */
+  /** Public host keys that the machines boot with. `HostKey` replaces those of the Nomad nodes. */
   readonly hostKeys: Record<string, string> = {};
   private readonly authorizedKey: string;
   private readonly hostPrivateKeys: Record<string, string> = {};

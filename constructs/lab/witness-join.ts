@@ -54,7 +54,7 @@ export function labWitnessKey(
 }
 
 /** Runs a script in the machine; what KEY holds is its input. */
-function inside(
+export function inside(
   machine: string,
   script: string,
   environment: Readonly<Record<string, string>> = {},

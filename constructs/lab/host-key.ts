@@ -1,0 +1,34 @@
+/** A lab node's SSH host key. A recreated container gets a new one, as a reinstalled machine does. */
+import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
+import { Fn } from "cdktf";
+import { Construct } from "constructs";
+import { TerraformData } from "../state/terraform-data";
+import { inside } from "./witness-join";
+
+export interface HostKeyProps {
+  /** Name of the machine. */
+  readonly name: string;
+  readonly containerId: string;
+}
+
+const INSTALL = "cat >/etc/ssh/ssh_host_ecdsa_key; systemctl restart ssh";
+
+export class HostKey extends Construct {
+  readonly publicKey: string;
+
+  constructor(scope: Construct, id: string, { name, containerId }: HostKeyProps) {
+    super(scope, id);
+    // replace_triggered_by ignores a container that is created because the previous one has disappeared.
+    const machine = new TerraformData(this, "machine", { triggersReplace: { containerId } });
+    const key = new PrivateKey(this, "key", {
+      algorithm: "ECDSA",
+      ecdsaCurve: "P256",
+      lifecycle: { replaceTriggeredBy: [`${machine.terraformResourceType}.${machine.friendlyUniqueId}`] },
+    });
+    this.publicKey = Fn.trimspace(key.publicKeyOpenssh);
+    new TerraformData(this, "install", {
+      triggersReplace: { containerId, key: this.publicKey },
+      provisioners: [inside(name, INSTALL, { KEY: key.privateKeyOpenssh })],
+    });
+  }
+}
