@@ -364,7 +364,5 @@ export const labWithoutServer1: EnvironmentInput = {
   ...lab,
   nomad: { ...lab.nomad, address: "https://127.0.0.1:14648" },
   dataPlane: { ...lab.dataPlane, node: "server-2", initializeEmptyVolumes: false },
-  // Metrics would be on server-1.
-  metrics: undefined,
   dataMove: { ...lab.dataMove, convexUrl: "http://100.127.0.12:3210" },
 };

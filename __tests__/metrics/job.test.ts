@@ -34,3 +34,13 @@ test("the age of candles is that of the shortest interval, in any order of the e
   expect(feeds).toContain("max(open_time) + interval '15 minutes' FROM bingx_candles");
   expect(feeds).toContain("AND interval = '15m'");
 });
+
+test.each(["server-1", "server-2"])(
+  "it avoids the data node %s, but can be placed there when no other is left",
+  (node) => {
+    const moved = { ...environment, dataPlane: { ...environment.dataPlane, node } };
+    const [{ Constraints, Affinities }] = renderJob(metricsJob(moved, pinned)).TaskGroups;
+    expect(Constraints.map(({ LTarget }) => LTarget)).toEqual(["${node.class}"]);
+    expect(Affinities).toEqual([{ LTarget: "${node.unique.name}", Operand: "=", RTarget: node, Weight: -100 }]);
+  },
+);

@@ -83,6 +83,7 @@ const GROUP = fields({
   Name: "text",
   Count: "number",
   Constraints: listOf(fields({ LTarget: "text", Operand: "text", RTarget: "text" })),
+  Affinities: listOf(fields({ LTarget: "text", Operand: "text", RTarget: "text", Weight: "number" })),
   Spreads: listOf(fields({ Attribute: "text", Weight: "number" })),
   Scaling: fields({ Min: "number", Max: "number", Enabled: "boolean" }),
   Disconnect: fields({ Replace: "boolean", Reconcile: "text", LostAfter: "number" }),

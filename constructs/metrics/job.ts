@@ -18,7 +18,7 @@ import {
   updatePolicy,
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
-import { NODE_TAILNET_ADDRESS, notOnNode, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { exporterQueries } from "./measures";
@@ -40,11 +40,13 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
     rationale:
-      "on the node that does not hold the data, so it can tell how that one was lost; what was measured stays there, and is lost with it",
+      "prefers the node that does not hold the data, so it can tell how that one was lost; what was measured stays there, and is lost with it",
     group: {
       kind: "singleton",
       name: "metrics",
-      constraints: [notOnWitness(), notOnNode(env.dataPlane.node)],
+      constraints: [notOnWitness()],
+      // Not a constraint: after a node is lost, the data node is the only one left.
+      avoidsNode: env.dataPlane.node,
       ports: [
         { label: "screen", to: PROMETHEUS, static: env.metrics?.port ?? PROMETHEUS },
         { label: "postgres", to: EXPORTER },

@@ -82,6 +82,7 @@ export interface ApiGroup {
   readonly Name: string;
   readonly Count?: number;
   readonly Constraints: readonly ApiConstraint[];
+  readonly Affinities?: readonly (ApiConstraint & { readonly Weight: number })[];
   readonly Spreads?: readonly { readonly Attribute: string; readonly Weight: number }[];
   readonly Scaling?: { readonly Min: number; readonly Max: number; readonly Enabled: boolean };
   readonly Disconnect?: { readonly Replace: boolean; readonly Reconcile: string; readonly LostAfter?: number };

@@ -76,6 +76,9 @@ function renderGroup(group: GroupSpec): ApiGroup {
     Name: group.name,
     ...cardinality(group),
     Constraints: group.constraints.map((c) => ({ LTarget: c.attribute, Operand: c.operator, RTarget: c.value })),
+    ...(group.avoidsNode
+      ? { Affinities: [{ LTarget: "${node.unique.name}", Operand: "=", RTarget: group.avoidsNode, Weight: -100 }] }
+      : {}),
     Networks: [
       { ...(dynamic.length ? { DynamicPorts: dynamic } : {}), ...(reserved.length ? { ReservedPorts: reserved } : {}) },
     ],

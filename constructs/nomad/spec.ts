@@ -25,6 +25,8 @@ export interface JobSpec {
 interface GroupBase {
   readonly name: string;
   readonly constraints: readonly Constraint[];
+  /** Name of a node that is used only when no other is available. @default none */
+  readonly avoidsNode?: string;
   readonly restart: RestartPolicy;
   /** Static host volume by the name that the node's agent declares. */
   readonly volume?: { readonly name: string; readonly source: string };

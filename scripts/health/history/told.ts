@@ -1,7 +1,6 @@
 /** What was told while it happened: by Prometheus' alerts, and by the guardian in its ledger. */
 import { z } from "zod";
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
-import { nodeWithoutData } from "../../../environments/schema";
 import type { Door } from "../../systems/door";
 import { json, request } from "../../systems/http";
 import { NomadVariables, type VariableItems } from "../../systems/nomad/variables";
@@ -42,16 +41,25 @@ export async function told(door: Door, since: number, now: number): Promise<Told
 
 async function alerts({ env, urls }: Door, since: number, now: number): Promise<Happening[]> {
   if (!env.metrics) return [];
-  const node = nodeWithoutData(env);
-  const [url] = urls("its metrics", [{ name: node.name, address: node.tailnetAddress, port: env.metrics.port }]);
+  const { port } = env.metrics;
+  // Prometheus runs on either app node.
+  const candidates = urls(
+    "its metrics",
+    env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),
+  );
   const step = Math.max(LOOKS_EVERY_S, Math.ceil((now - since) / 1_000 / MOST_VALUES));
   const asked = new URLSearchParams({
-    query: `ALERTS{alertstate="firing"}`,
+    // Outages come from the ledger, with their cause.
+    query: `ALERTS{alertstate="firing",alertname!="Outage"}`,
     start: String(since / 1_000),
     end: String(now / 1_000),
     step: String(step),
   });
-  const answer = await request(`${url}/api/v1/query_range?${asked}`);
+  const answer = await Promise.any(candidates.map((url) => request(`${url}/api/v1/query_range?${asked}`))).catch(
+    ({ errors }: AggregateError) => {
+      throw new Error(errors.map((error: Error) => error.message).join("; "));
+    },
+  );
   if (answer.status !== 200) throw new Error(`Prometheus answers ${answer.status}`);
   return answerSchema.parse(json(answer, "Prometheus")).data.result.flatMap(({ metric, values }) =>
     spans(
@@ -90,6 +98,6 @@ async function ledger(door: Door, since: number): Promise<Happening[]> {
 }
 
 function wordsOf({ kind, summary, key, from, to, because }: VariableItems): string | undefined {
-  if (kind === "one-worker") return summary;
+  if (["one-worker", "outage", "kill-switch"].includes(kind)) return summary;
   return kind === "rollback" ? `${key} from ${from} to ${to}, because ${because}` : undefined;
 }
