@@ -238,7 +238,7 @@ const root = (node: string): string => join(folder, node);
     expect([...stopped]).toEqual(["gvfx-worker", "gvfx-api"]);
     backupRuns = [];
     running.length = 0;
-    await restores("started again", ["--start"]);
+    await restores("started again", ["--start", "--yes"]);
     expect(running.slice(-2)).toEqual(["start gvfx-api", "start gvfx-worker"]);
     running.length = 0;
     docker("run --detach --name live --network none --env PGDATA=/data/pgdata", [

@@ -19,7 +19,7 @@ import { manifest, POINT } from "./facts";
 import { environment } from "../../jobs/worked-example";
 
 /** There is none here, and a restore goes on without one. */
-const CONSUL_UNSEEN = /^whether .* was not seen.*\n/gm;
+const CONSUL_UNSEEN = /^the claims cannot be read[^]*?may be in progress\n/gm;
 
 export interface TwoNodes {
   /** Path on server-1, which holds the data. */
@@ -48,8 +48,9 @@ export interface TwoNodes {
 /**
  * server-2 is gone, and no repository and no secret can be had.
  * @param onStop is told each job that Nomad is to stop
+ * @param pinnedTo node that the data plane's registered jobs name
  */
-export function twoNodes(onStop: (job: string) => void = () => undefined): TwoNodes {
+export function twoNodes(onStop: (job: string) => void = () => undefined, pinnedTo = "server-1"): TwoNodes {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-two-nodes-"));
   for (const each of ["server-1", "server-2", "engine", "programs"]) mkdirSync(join(folder, each));
   for (const [name, double] of [
@@ -79,7 +80,7 @@ export function twoNodes(onStop: (job: string) => void = () => undefined): TwoNo
         ["gvfx-postgres", "gvfx-objectstore", "gvfx-convex", "gvfx-api", "gvfx-worker"].map((id) => ({
           id,
           state: stopped.has(id) ? ("stopped" as const) : ("running" as const),
-          node: /api|worker/.test(id) ? undefined : "server-1",
+          node: /api|worker/.test(id) ? undefined : pinnedTo,
         })),
       stop: async (id) => (stopped.add(id), told.push(`stop ${id}`), onStop(id)),
       start: async (id) => (stopped.delete(id), void told.push(`start ${id}`)),

@@ -1,10 +1,11 @@
 /** What may follow a restore in place: back to the data before, the jobs started again, what was kept removed. */
+import { Refusal } from "../../command/frame";
 import { claimIfSeen } from "../../procedure/claimed";
 import { runScript } from "../../systems/ssh";
 import { asOwner } from "./as-owner";
 import type { ActionContext } from "./command";
 import { beforeTrading } from "./execute";
-import { DATA_JOBS, startTime, stopTime, type DataJobs } from "./jobs";
+import { DATA_JOBS, downtimeOf, startTime, stopTime, type DataJobs } from "./jobs";
 import { halfDoneScript } from "./look";
 import { ofOwner, type RestoreRun } from "./owner";
 import { discardScript, idleScript, stampOf, undoCheckScript, undoScript } from "./swap";
@@ -13,6 +14,8 @@ import { JOBS } from "../../../contracts/services";
 
 /** There is one data plane, and one restore of it in place. */
 export const RESTORE = "restore";
+/** With consistent volumes the data plane may be deployed. The app may not: that would start the worker. */
+export const CONSISTENT = { deployable: ["data-plane"] };
 
 interface Confirmed {
   readonly confirm?: string;
@@ -50,28 +53,23 @@ export async function undoAction(context: ActionContext, { confirm, takeOver }: 
     )
   )
     return 1;
-  return asOwner(context, env.dataPlane.node, takeOver, async (run) => {
-    const claim = await claimIfSeen(context, "restore", RESTORE);
-    try {
-      return await undo(context, run);
-    } finally {
-      await claim?.rest();
-    }
-  });
+  return asOwner(context, env.dataPlane.node, takeOver, (run) => undo(context, run));
 }
 
 async function undo(context: ActionContext, run: RestoreRun): Promise<number> {
   const { env, access, signal, progress, now, write, gvfx } = context;
   const { volumesRoot, on } = onDataNode(context, run);
-  // Whether there is anything to go back to is known before anything is stopped.
+  // Whether there is anything to go back to is known before the claim is taken.
   await on(undoCheckScript(volumesRoot));
   const jobs = access.jobs();
   const ran = (await jobs.facts())
     .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
     .map(({ id }) => id);
+  const claim = await claimIfSeen(context, "restore", RESTORE);
   context.changing();
   let lines: string[];
   try {
+    await claim?.beginDowntime("undo", downtimeOf(env, [...DATA_JOBS, ...ran]));
     const stopping = progress.step("stop the app and the data plane");
     await jobs.stopBackups(stopTime(env, JOBS.backup));
     for (const id of [...DATA_JOBS, ...ran].reverse()) await jobs.stop(id, stopTime(env, id));
@@ -81,12 +79,11 @@ async function undo(context: ActionContext, run: RestoreRun): Promise<number> {
     if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
     lines = await on(undoScript(volumesRoot, stampOf(now())));
   } catch (error) {
-    throw new Error(
-      `${error instanceof Error ? error.message : String(error)}; ${await afterFailure(context, run, jobs, ran)}`,
-      { cause: error },
-    );
+    const { restarted, advice } = await afterFailure(context, run, jobs, ran);
+    await (restarted ? claim?.abandon() : claim?.rest());
+    throw new Error(`${error instanceof Error ? error.message : String(error)}; ${advice}`, { cause: error });
   }
-  await startAll(context, jobs, DATA_JOBS);
+  await startAll(context, jobs, DATA_JOBS).finally(() => claim?.rest(CONSISTENT));
   write([...lines, ...beforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
@@ -97,19 +94,29 @@ async function afterFailure(
   run: RestoreRun,
   jobs: DataJobs,
   ran: readonly string[],
-): Promise<string> {
+): Promise<{ readonly restarted: boolean; readonly advice: string }> {
   const { env, gvfx } = context;
   const { volumesRoot, on } = onDataNode(context, run);
   const again = `to go on: ${gvfx} data restore --undo --confirm ${env.name}`;
   const half = await on(halfDoneScript(volumesRoot)).catch(() => undefined);
   if (half === undefined)
-    return `${env.dataPlane.node} cannot be asked whether something was renamed: what was stopped stays so; ${again}`;
-  if (half.length > 0) return `the volumes are of two states (${half.join("; ")}): start nothing on them; ${again}`;
+    return {
+      restarted: false,
+      advice: `${env.dataPlane.node} cannot be asked whether something was renamed: what was stopped stays so; ${again}`,
+    };
+  if (half.length > 0)
+    return {
+      restarted: false,
+      advice: `the volumes are of two states (${half.join("; ")}): start nothing on them; ${again}`,
+    };
   try {
     await startAll(context, jobs, [...DATA_JOBS, ...ran]);
-    return `nothing is half done, and what was stopped runs again; ${again}`;
+    return { restarted: true, advice: `nothing is half done, and what was stopped runs again; ${again}` };
   } catch (error) {
-    return `nothing is half done, and what was stopped could not be started again (${error instanceof Error ? error.message : String(error)}): ${gvfx} data restore --start`;
+    return {
+      restarted: false,
+      advice: `nothing is half done, and what was stopped could not be started again (${error instanceof Error ? error.message : String(error)}): ${gvfx} data restore --start`,
+    };
   }
 }
 
@@ -130,15 +137,26 @@ export async function startAction(context: ActionContext): Promise<number> {
         `To go back to the data before it: ${gvfx} data restore --undo --confirm ${env.name}; ` +
         `to go on with it, its own command again: --in-place with that --snapshot`,
     );
+  const jobs = access.jobs();
+  const facts = await jobs.facts();
+  const misplaced = facts.find(({ id, node }) => DATA_JOBS.includes(id) && node && node !== env.dataPlane.node);
+  if (misplaced)
+    throw new Refusal(
+      `${misplaced.id} is still pinned to ${misplaced.node}, but the data node is ${env.dataPlane.node}. Nothing was started.\n` +
+        `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
+    );
   // It has no turn of its own on the node: a restore that is at work stops what this would start.
   const claim = await claimIfSeen(context, "restore", RESTORE, false);
-  const jobs = access.jobs();
-  const stopped = (await jobs.facts())
-    .filter(({ id, state }) => APP_JOBS.includes(id) && state === "stopped")
-    .map(({ id }) => id);
+  const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   context.changing();
   const ids = [...DATA_JOBS, ...APP_JOBS.filter((id) => stopped.includes(id))];
-  await startAll(context, jobs, ids);
+  try {
+    await startAll(context, jobs, ids);
+  } catch (error) {
+    // The operator has asked for the app to run, and a deploy may be what fixes it.
+    await (stopped.length > 0 ? claim?.rest({ deployable: ["data-plane", "app"] }) : claim?.abandon());
+    throw error;
+  }
   await claim?.release();
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   return 0;

@@ -24,6 +24,8 @@ export interface ActionContext extends Task {
   readonly access: RestoreAccess;
   /** Says that from here on something changes: an interrupt then is told as what it left. */
   readonly changing: () => void;
+  /** Continue even if the claims cannot be read. */
+  readonly yes?: boolean;
   /** As commands are typed in this environment. */
   readonly gvfx: string;
   /** Folder for the reports of this environment's restores. */
@@ -118,13 +120,15 @@ export function restoreCommands(environment: () => Environment, surroundings: Re
           "go on although this run, which is dead, is written down on the node; the refusal names it",
         ).conflicts("start"),
       )
+      .option("-y, --yes", "continue even if the claims cannot be read; --confirm implies it", false)
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",
         `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 when it is proven, 1 when it is not or was refused, 2 when it broke off or could not be asked, 130 when interrupted.`,
       )
       .action(
-        act((context, options: RestoreOptions) => {
+        act((given, options: RestoreOptions) => {
+          const context = { ...given, yes: options.yes || options.confirm === given.env.name };
           if (options.undo) return undoAction(context, options);
           if (options.start) return startAction(context);
           if (options.discardOld) return discardAction(context, options);

@@ -40,6 +40,8 @@ export interface ExecuteOptions {
   readonly bytes: number;
   /** As commands are typed. */
   readonly gvfx: string;
+  /** Called just before these jobs are stopped. */
+  readonly beforeStop?: (jobs: readonly string[]) => Promise<void>;
   /** Milliseconds that only grow. @default performance.now */
   readonly clock?: () => number;
 }
@@ -61,7 +63,7 @@ export async function executePlan(
     ...found,
     error: error?.message,
     next: error ? whatNow(plan, at!, steps, options.gvfx) : [],
-    stands: plan.begun || steps.some(({ step }) => step === "stop-backups"),
+    stands: plan.begun || steps.some(({ step }) => step === "stop-jobs" || step === "swap"),
   });
   for (const step of plan.steps) {
     at = step.kind;
@@ -104,10 +106,12 @@ export async function executePlan(
       return ended(failure instanceof Interrupted || signal?.aborted ? "interrupted" : "failed", failure);
     }
   }
-  return {
-    ...ended("done"),
-    next: plan.request.mode === "in-place" ? beforeTrading(plan.environment, options.gvfx) : [],
-  };
+  if (plan.request.mode !== "in-place") return ended("done");
+  const move =
+    at === "start-jobs"
+      ? []
+      : [`to start the data plane on ${plan.request.target}: ${options.gvfx} deploy data-plane --alone`];
+  return { ...ended("done"), next: [...move, ...beforeTrading(plan.environment, options.gvfx)] };
 }
 
 interface Found {
@@ -120,7 +124,7 @@ async function doStep(
   step: RestoreStep,
   operations: RestoreOperations,
   found: Found,
-  { convexDatabase }: ExecuteOptions,
+  { convexDatabase, beforeStop }: ExecuteOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
   /** Ends the restore when a proof found something wrong. */
@@ -167,6 +171,7 @@ async function doStep(
     case "stop-backups":
       return (await operations.stopBackups()).join(", ") || "none runs";
     case "stop-jobs":
+      await beforeStop?.(step.jobs);
       await operations.stopJobs(step.jobs);
       return step.jobs.join(", ");
     case "prove-idle": {

@@ -30,6 +30,13 @@ export function startTime(env: Pick<Environment, "rollout">): Duration {
   return statefulDeadline(env).plus(ROOM);
 }
 
+/** Upper bound of a restore's downtime: it stops a backup and these jobs, and starts the data plane. */
+export function downtimeOf(env: Environment, stopped: readonly string[]): Duration {
+  return [...[JOBS.backup, ...stopped].map((id) => stopTime(env, id)), ...DATA_JOBS.map(() => startTime(env))].reduce(
+    (sum, time) => sum.plus(time),
+  );
+}
+
 const POLL = Duration.seconds(1);
 
 const allocationsSchema = z.array(

@@ -300,7 +300,7 @@ function notes(
       `no job of the data plane is pinned to ${target.name} yet (${jobs
         .filter(({ id }) => !APP_JOBS.includes(id))
         .map(pinned)
-        .join(", ")}); deploy it next: ${gvfx} deploy data-plane`,
+        .join(", ")}); deploy it next: ${gvfx} deploy data-plane --alone`,
     );
   if (silent.length > 0)
     list.push(

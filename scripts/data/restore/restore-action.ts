@@ -5,11 +5,11 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
 import { STATUS } from "../../command/status";
 import { claimIfSeen } from "../../procedure/claimed";
-import { RESTORE } from "./after-actions";
+import { CONSISTENT, RESTORE } from "./after-actions";
 import { asOwner } from "./as-owner";
 import type { ActionContext } from "./command";
 import { executePlan } from "./execute";
-import type { DataJobs } from "./jobs";
+import { downtimeOf, type DataJobs } from "./jobs";
 import { chooseSource, listPoints, lookAtJobs, lookAtNodes, readManifests, resticNode } from "./look-around";
 import { planRestore } from "./plan";
 import { choosePoint, parseMoment } from "./points";
@@ -43,6 +43,7 @@ export interface RestoreOptions {
   readonly start?: boolean;
   readonly discardOld?: boolean;
   readonly takeOver?: string;
+  readonly yes?: boolean;
   readonly json: boolean;
 }
 
@@ -95,9 +96,11 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
       convexDatabase: convexDatabase(env.dataPlane.convexInstance),
       bytes,
       gvfx,
+      beforeStop: async (stopped) => claim?.beginDowntime("restore", downtimeOf(env, stopped)),
     });
-    // Until the app is started again it is half done.
-    await (done.stands ? claim?.rest() : claim?.release());
+    // The restore is half done until the app is started again.
+    const swapped = done.outcome === "done" || done.steps.at(-1)?.step === "start-jobs";
+    await (done.stands ? claim?.rest(swapped ? CONSISTENT : undefined) : claim?.abandon());
     return done;
   });
   const report = restoreReport(env, plan, execution, startedAt, now());

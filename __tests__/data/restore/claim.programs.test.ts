@@ -1,0 +1,75 @@
+/** The claim that each restore command leaves. Consul's key is a double; the claims on it are real. */
+import { claimIfSeen } from "../../../scripts/procedure/claimed";
+import type { Claim } from "../../../scripts/procedure/claims";
+import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
+import { twoNodes, type TwoNodes } from "./two-nodes";
+
+jest.mock("../../../scripts/procedure/claimed");
+
+const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "production"];
+const UNDO = ["--undo", "--confirm", "production"];
+
+let kv: MemoryKv;
+let nodes: TwoNodes;
+const stored = (): Claim[] => JSON.parse(kv.value ?? "[]") as Claim[];
+const restore = async (...args: string[]) => (await nodes.gvfx("restore", ...args)).code;
+
+async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
+  kv = new MemoryKv();
+  jest.mocked(claimIfSeen).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
+  nodes = twoNodes(...args);
+  nodes.put("gvfx-postgres/old");
+  nodes.put("gvfx-objectstore/old");
+  await nodes.prove();
+}
+afterEach(() => nodes.remove());
+
+test("an undo with nothing to undo leaves no claim", async () => {
+  await setUp();
+  expect([await restore(...UNDO), stored(), nodes.told]).toEqual([2, [], []]);
+});
+
+test("restore and undo stop jobs only in a declared downtime, and --start ends their claim", async () => {
+  const steps = new Set<string | undefined>();
+  await setUp(() => steps.add(stored()[0].downtime?.step));
+  for (const args of [IN_PLACE, UNDO]) {
+    expect(await restore(...args)).toBe(0);
+    expect(stored().map(({ beat, downtime }) => [beat, downtime])).toEqual([[null, undefined]]);
+    expect([await restore("--start"), stored()]).toEqual([0, []]);
+  }
+  expect([...steps]).toEqual(["restore", "undo"]);
+});
+
+test.each([
+  ["a restore", IN_PLACE],
+  ["an undo", UNDO],
+])("%s that fails and restarts the jobs leaves the claims as they were", async (_name, args) => {
+  const stop = jest.fn();
+  await setUp(stop);
+  if (args === UNDO) expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 0]);
+  stop.mockImplementation(() => {
+    throw new Error("Nomad is down");
+  });
+  expect([await restore(...args), stored()]).toEqual([2, []]);
+  await (await claimsIn(kv).take("restore", "restore")).rest();
+  const earlier = stored();
+  expect([await restore(...args), stored()]).toEqual([2, earlier]);
+});
+
+test("after a restore to another node, the data plane can be deployed, and the app cannot start before that", async () => {
+  await setUp(undefined, "server-2");
+  expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 1]);
+  expect(nodes.told).toEqual(["stop gvfx-worker", "stop gvfx-api"]);
+  await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("deploy data-plane");
+  await (await claimsIn(kv).takeForDeploy(["data-plane"])).release();
+  expect(stored()).toMatchObject([{ kind: "restore" }]);
+});
+
+test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
+  await setUp();
+  const actual = jest.requireActual<{ claimIfSeen: typeof claimIfSeen }>("../../../scripts/procedure/claimed");
+  jest
+    .mocked(claimIfSeen)
+    .mockImplementation((task, ...claim) => actual.claimIfSeen({ ...task, ask: undefined }, ...claim));
+  expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
+});
