@@ -6,8 +6,8 @@ import { request } from "../systems/http";
 import { derivationOf, generatedValue } from "../keys/secrets/values";
 import type { Endpoint } from "../systems/lab/credentials";
 
-/** What the doubles ask for although the app does not require it: the exchange wants a key and a signature. */
-const ASKED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY"]);
+/** What the doubles ask for although the app does not require it: the exchange wants a key and a signature, the alert sink a token. */
+const ASKED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
 
 const SNAPSHOT_TOKEN = SECRETS.find(({ field }) => field === "CONSUL_SNAPSHOT_TOKEN")!;
 

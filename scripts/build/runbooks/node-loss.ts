@@ -1,68 +1,83 @@
-/** A node is lost: what goes on by itself, and what a person must do. */
-import { nodeWithoutData, type Environment } from "../../../environments/schema";
+/** A node is lost: what recovers by itself, and what the operator must do. */
+import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
+import { code, credentials } from "./shell";
 
 export function nodeLoss(env: Environment, gvfx: string): Runbook {
-  const { nodes, dataPlane, witness } = env;
-  const other = nodeWithoutData({ nodes, dataPlane }).name;
+  const { dataPlane, witness, consul, vault } = env;
+  const files = [...new Set([consul.gossipKeyFile, consul.caFile, vault.caFile ?? []].flat())];
   return {
     name: "node-loss",
     title: "A node is lost",
     intro: [
-      `Nomad misses a node that is silent for its heartbeat and grace, some ten to fifteen seconds, ` +
-        `and starts on the other app node what may run there: ` +
-        `api, frontend and rl-service have a copy on each, and the worker waits there as a standby. ` +
-        `Postgres, MinIO and Convex stay where their data is (${dataPlane.node}): they are away until it is back, or restored elsewhere. ` +
-        `The witness (${witness.name}) runs nothing.`,
-      "Two of three Nomad servers are a quorum. One more loss, and Nomad stands still: [quorum-loss.md](quorum-loss.md).",
+      "Nomad marks a silent node as lost after ten to fifteen seconds. The API, frontend and RL service keep a replica on the other app node. " +
+        "The worker has one allocation: if it was on the lost node, trading stops until Nomad has started a replacement, " +
+        "which needs Nomad's quorum, Consul and Vault. " +
+        `Postgres, MinIO and Convex stay with their data on ${dataPlane.node}, and are down while it is. ` +
+        `The witness (${witness.name}) runs no jobs.`,
+      "Two of three Nomad servers are a quorum. After one more loss Nomad schedules nothing: [quorum-loss.md](quorum-loss.md).",
+      ...credentials(env, gvfx),
     ],
     steps: [
       {
-        title: "which node is lost, and what runs",
-        proves: "it is one node, and no network cut that hides several",
-        normal: "one node is down, the others are ready, and Nomad has a leader",
-        look: ["nomad node status", "nomad server members", `${gvfx} lease status`],
+        title: "find the lost node",
+        proves: "one node is lost, and not several",
+        normal: "one node is down or disconnected, the others are ready, and Nomad has a leader",
+        look: ["nomad node status", "nomad server members"],
         otherwise: [
-          "when Nomad says that it has no leader: [quorum-loss.md](quorum-loss.md)",
-          "when the node is up and only cut off: mend the network; nothing needs to be moved",
+          "If Nomad does not answer, set `NOMAD_ADDR` to the other app node.",
+          "If Nomad has no leader: [quorum-loss.md](quorum-loss.md).",
+          "If the node runs but is unreachable, fix the network. Nothing has to move.",
         ],
       },
       {
         title: "exactly one worker runs",
-        proves: "trading and ingestion go on, once",
-        normal: "the standby of the other app node has the lease 45 seconds after the loss at the latest",
+        proves: "trading and ingestion continue",
+        normal: "a worker on the remaining app node holds the lease, about a minute after the loss",
         look: [`${gvfx} lease status`],
         otherwise: [
-          `${gvfx} why gvfx-worker`,
-          "when the lost node is alive and only unreachable: its worker has killed itself before the lease could pass on (docs/worker.md); nothing needs to be stopped by hand",
+          `Find out why it did not start: ${code(`${gvfx} why gvfx-worker`)}.`,
+          "A worker on an unreachable node [stops itself](../worker.md) before its lease expires. You need not stop it.",
         ],
       },
       {
         title: "users are served",
-        proves: "the remaining copies answer, with fresh data",
-        normal: `${other}'s gateway answers; without ${dataPlane.node} the data plane is away, and every read of it fails`,
+        proves: "the remaining replicas answer with fresh data",
+        normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, every read of data fails too`,
         look: [`${gvfx} smoke`],
-        otherwise: [`${gvfx} why`, `when ${dataPlane.node} is the lost one: the next step`],
+        otherwise: [`List the failed deployments: ${code(`${gvfx} why`)}.`],
       },
       {
-        title: "the node comes back, or is given up",
-        proves: "there are three Nomad servers again, and two copies of everything",
-        normal: "a node that starts again joins by itself, and gets what ran on it",
-        look: ["nomad node status", "nomad server members", `${gvfx} doctor`],
+        title: "the node returns, or is replaced",
+        proves: "there are three Nomad servers and two app nodes again",
+        normal: "a node that restarts rejoins by itself",
+        look: ["nomad node status", "nomad server members", `${gvfx} status`],
         otherwise: [
-          "a machine that starts and does not join: on it, systemctl status nomad consul, and journalctl -u nomad",
-          `${dataPlane.node}, gone for good: [restore.md](../restore.md#the-data-node-is-gone), and first make sure that it is gone`,
-          `another one, gone for good: prepare a machine (docs/foundation.md), ` +
-            `give it the name and address of the old one or change the environment, and ${gvfx} deploy foundation`,
+          `If it runs but does not rejoin, read its logs, on the node as root: ${code("journalctl -u nomad -u consul -n 50 --no-pager")}.`,
+          `If ${dataPlane.node} is lost for good, [restore its data](../restore.md#the-data-node-is-gone) first.`,
+          `To replace a node, power the old machine off. For an app node, remove it from Nomad, so that no job waits for it: ` +
+            `${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${code("nomad node status -verbose")} shows the ID.`,
+          `Prepare a machine with Docker, your SSH key, and the old one's name and address on the tailnet. Copy ${files.join(", ")} from another node. ` +
+            "A witness at Vultr needs no preparation: delete its instance, and the deploy recreates it.",
+          "In the environment file, set its `ssh.hostKey` to the new machine's key. " +
+            "**Do not reuse the old host key:** a changed key is how foundation recognizes a new machine. " +
+            "If `nomad.address` names the lost node, point it at the other app node.",
+          `Install the node: ${code(`${gvfx} deploy foundation`)}.`,
         ],
       },
       {
-        title: "nothing is left behind",
-        proves: "the platform is as before",
-        normal: "no deployment failed, no system job is dead, no plan has changes, and a backup is in time",
-        look: [`${gvfx} why`, `${gvfx} data backups`, `${gvfx} diff app`],
+        title: "check the platform",
+        proves: "the platform has recovered",
+        normal: "no failed deployment, one worker, fresh data, a recent backup, and no pending change",
+        look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} smoke`, `${gvfx} data backups`, `${gvfx} diff app`],
         otherwise: [
-          "Nomad does not move running copies back to a node that returned: after the next deploy of app there is one on each again",
+          `The backups are lost with the node that held them. Take one now: ${code("nomad job periodic force gvfx-backup")}.`,
+          ...(env.metrics
+            ? [
+                `Metrics stay on the data node once they run there. To move them, which discards their history: ` +
+                  `${code("nomad job stop -purge gvfx-metrics")}, then ${code(`${gvfx} deploy app`)}.`,
+              ]
+            : []),
         ],
       },
     ],

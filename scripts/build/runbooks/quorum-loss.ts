@@ -1,70 +1,67 @@
 /** Two of the three Nomad servers are lost. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
+import { code, credentials, sshTo } from "./shell";
 
 export function quorumLoss(env: Environment, gvfx: string): Runbook {
   const servers = [...env.nodes, env.witness];
-  const { dataDir } = env.nomad;
-  const login = (name: string): string => {
-    const { ssh } = servers.find((server) => server.name === name)!;
-    // A machine that was made anew has another name on the tailnet, and the same in Consul.
-    return `${ssh.user}@${name === env.witness.name ? `${name}.node.${env.consul.domain}` : name}`;
-  };
+  const folder = `${env.nomad.dataDir}/server`;
+  const writePeers =
+    `printf '[{"id": "%s", "address": "ADDRESS:4647", "non_voter": false}]' ` +
+    `"$(cat ${folder}/node-id)" >${folder}/raft/peers.json`;
   return {
     name: "quorum-loss",
     title: "Nomad has no quorum",
     intro: [
       'Nomad\'s commands answer "No cluster leader". ' +
-        "What runs goes on: tasks are not stopped, the worker keeps its lease, which is Consul's, " +
-        "and users are served (docs/lab.md has the measured outages). " +
-        "Nothing is placed, moved, deployed or restarted on another node, and the cutover's ledger cannot be read, " +
-        "so a cutover stops where it is.",
-      "So it is urgent, and no reason to hurry: the next loss of a node is the one that hurts.",
+        "Tasks on running machines continue: the worker keeps its lease, which is in Consul, and users are served. " +
+        "Nothing is placed, moved or deployed, so a worker whose node is down is not replaced. " +
+        "A cutover stops, because it cannot read its ledger.",
+      ...credentials(env, gvfx),
     ],
     steps: [
       {
-        title: "which servers live",
-        proves: "how many are missing, and why",
-        normal: `${servers.map(({ name }) => name).join(", ")} are alive`,
-        look: servers.map(({ name }) => `ssh ${login(name)} systemctl is-active nomad`),
+        title: "find the servers that are down",
+        proves: "the servers are down, and not only unreachable",
+        normal: `${servers.map(({ name }) => name).join(", ")} answer "active"`,
+        look: servers.map(({ name }) => `${sshTo(env, name)} systemctl is-active nomad`),
         otherwise: [
-          "a machine that does not answer: start it, at its provider or by its power button",
-          "one that answers and whose Nomad is not active: the next step",
+          "If a machine does not answer, start it, at its provider or by its power button.",
+          `If Nomad is not active, start it, on that machine as root: ${code("systemctl start nomad")}. ` +
+            `If it exits again: ${code("journalctl -u nomad -n 50 --no-pager")}.`,
         ],
       },
       {
-        title: "the servers run again",
-        proves: "two of three are a quorum: it elects a leader by itself",
-        normal: "a leader a few seconds after the second one is there",
-        look: ["nomad server members"],
-        otherwise: [
-          "on each that is not active, as root: systemctl start nomad; and when it ends again: journalctl -u nomad",
-          "a lost quorum cannot be planned: deploy foundation only once there is a leader",
-          "when two are gone for good, with their disks: the next step",
-        ],
-      },
-      {
-        title: "one server left: it is made the only voter",
-        proves: "what Nomad knows of jobs, variables and identities is kept",
-        normal: "the survivor elects itself, and every job is as it was",
+        title: "a leader is elected",
+        proves: "two of three servers run",
+        normal: "a leader, a few seconds after the second server has started. Continue with step 4",
         look: ["nomad server members", "nomad job status"],
         otherwise: [
-          "only when the two others can never come back: they would be a second cluster. Turn them off first",
-          `on the survivor, as root: its id is in ${dataDir}/server/node-id, and its address is the tailnet's with port 4647`,
-          `systemctl stop nomad; then write ${dataDir}/server/raft/peers.json: [{"id": "<id>", "address": "<address>:4647", "non_voter": false}]; then systemctl start nomad`,
-          `prepare two machines (docs/foundation.md) with the names and addresses of the lost ones, and ${gvfx} deploy foundation`,
-          `none left: new machines, ${gvfx} deploy foundation, ` +
-            `and Nomad's own snapshot from a backup (${gvfx} data restore --beside, which says where it is): ` +
-            `nomad operator snapshot restore FILE`,
+          "Do not deploy foundation yet: its plan needs a leader.",
+          "If two servers are lost for good, with their disks, continue with step 3.",
         ],
       },
       {
-        title: "all is well",
-        proves: "three voters, and everything that was to be placed meanwhile is",
-        normal: "three servers, one leader, no failed deployment, one worker",
-        look: ["nomad operator raft list-peers", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} doctor`],
+        title: "one server is left: make it the only voter",
+        proves: "Nomad keeps its jobs, variables and identities",
+        normal: "the survivor elects itself, and lists every job",
+        look: ["nomad server members", "nomad job status"],
         otherwise: [
-          `when a cutover was under way, see where it is: ${gvfx} cutover status; the command that began it goes on`,
+          "Power the other two off. If they returned, they would form a second cluster.",
+          `On the survivor as root, with its tailnet address for ADDRESS: ` +
+            `${code("systemctl stop nomad")}, ${code(writePeers)}, ${code("systemctl start nomad")}.`,
+          "Point `NOMAD_ADDR` and `nomad.address` at the survivor.",
+          "[Replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy: it waits for three servers.",
+          "If no server is left: [restore Nomad's snapshot](../restore.md#all-nomad-servers-are-lost).",
+        ],
+      },
+      {
+        title: "check the platform",
+        proves: "there are three voters, and pending allocations have started",
+        normal: "a failure tolerance of 1, no failed deployment, one worker",
+        look: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
+        otherwise: [
+          `If a cutover was running, ${code(`${gvfx} cutover status`)} shows where it stopped. The command that started it resumes it.`,
         ],
       },
     ],

@@ -1,47 +1,53 @@
 /** Vault does not answer, or is sealed. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
+import { code, credentials } from "./shell";
 
 export function vaultSealed(env: Environment, gvfx: string): Runbook {
-  const addresses = env.vault.servers.map((server) => `https://${server}:${new URL(env.vault.address).port || "8200"}`);
+  const { servers, address, operatorAddress } = env.vault;
+  const addresses =
+    servers.length === 1 && operatorAddress
+      ? [operatorAddress]
+      : servers.map((server) => `https://${server}:${new URL(address).port || "8200"}`);
   return {
     name: "vault-sealed",
     title: "Vault is sealed",
     intro: [
-      "What runs goes on with the secrets it has: no task is restarted (docs/lab.md has the measured outage). " +
-        "What starts anew waits for its secrets and is pending until Vault answers: " +
-        "a new version, an allocation that is moved, the backup's next run. " +
-        "So a node that is lost meanwhile is not replaced, and neither is its worker: " +
-        "the standby has its secrets already and takes over, a third one would not start.",
+      "Running tasks keep their secrets and are not restarted. " +
+        "A new allocation cannot start until Vault answers: a new version, a rescheduled allocation, the next backup. " +
+        "**The worker has one allocation. If that is lost meanwhile, nothing trades until Vault is unsealed.** " +
+        "Do not deploy, drain or reboot a node until then.",
+      ...credentials(env, gvfx),
     ],
     steps: [
       {
-        title: "which servers are sealed",
-        proves: "it is Vault, and not the way to it",
+        title: "find the sealed servers",
+        proves: "Vault is the cause, and not the network",
         normal: "every server answers Sealed false, and one is active",
-        look: addresses.map((address) => `vault status -address ${address}`),
+        look: addresses.map((server) => `vault status -address ${server}`),
         otherwise: [
-          "a server that does not answer: start it",
-          "a certificate that is refused: VAULT_CACERT, and its expiry",
+          "If a server does not answer, start it.",
+          "If its certificate is refused, check `VAULT_CACERT` and the certificate's expiry.",
         ],
       },
       {
-        title: "each is unsealed",
-        proves: "secrets are read again",
-        normal: "Sealed false after as many keys as the threshold says",
-        look: addresses.map((address) => `vault operator unseal -address ${address}`),
+        title: "unseal each server",
+        proves: "secrets can be read again",
+        normal: "Sealed false, once you have repeated the command with as many keys as the threshold",
+        look: addresses.map((server) => `vault operator unseal -address ${server}`),
         otherwise: [
-          "keys are asked for and not echoed: never give one as an argument, which the shell's history keeps",
-          "with auto-unseal: mend the way to its key service, and start Vault again",
+          "The command prompts without echo. Never pass a key as an argument: the shell's history keeps it.",
+          "With auto-unseal, fix the connection to the key service and restart Vault. If it was sealed by hand, use the recovery keys.",
         ],
       },
       {
-        title: "what waited has started",
-        proves: "nothing is pending for want of a secret",
-        normal: "no failed deployment, no pending allocation, one worker, a backup in time",
+        title: "pending allocations have started",
+        proves: "nothing waits for a secret",
+        normal: "no failed deployment, no pending allocation, one worker, a recent backup",
         look: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
-          "an allocation that waits still: nomad alloc status, and the template's error in it; nomad alloc stop starts it anew",
+          `If an allocation still waits, ${code("nomad alloc status ALLOC_ID")} shows why, and ${code("nomad alloc stop ALLOC_ID")} replaces it.`,
+          `If a backup was missed: ${code("nomad job periodic force gvfx-backup")}.`,
         ],
       },
     ],

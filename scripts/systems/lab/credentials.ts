@@ -69,6 +69,11 @@ export function labAccess(env: Environment): LabAccess {
   };
 }
 
+/** The given Nomad token, if it is the lab's operator token, which the runbooks export. Any other may belong to another cluster. */
+export function exportedOperatorToken(env: Environment, token: string | undefined): string | undefined {
+  return token === stackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
+}
+
 /** API key that the control server of the lab's tailnet has made for its administrator. */
 export function controlServerKey(): string {
   return execFileSync("docker", ["exec", containerName("control"), "cat", "/keys/api"], { encoding: "utf8" }).trim();

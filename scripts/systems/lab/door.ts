@@ -8,7 +8,7 @@ import { NOMAD_TOKENS, type Door } from "../door";
 import { machineNamed } from "../machines";
 import { VaultClient } from "../vault";
 import { nomadAddresses } from "./clients";
-import { controlServerKey, labAccess, stackOutputs, withLabHostKeys } from "./credentials";
+import { controlServerKey, exportedOperatorToken, labAccess, stackOutputs, withLabHostKeys } from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
 import { labVantages } from "./vantages";
 import { labIdentity } from "./ssh-login";
@@ -56,7 +56,7 @@ export function labDoor(
       const { nomad } = labAccess(env);
       const { stack, output } = NOMAD_TOKENS[holder];
       // The rights that an operator has, no more: what they do not suffice for shows in a lab.
-      const token = stackOutputs(env, stack)?.[output]?.value;
+      const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? stackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(`${stack} is not deployed in the lab, whose Nomad this needs; bring it up with: npm run lab`);
       return {

@@ -1,0 +1,127 @@
+/** Loses the data node, and recovers by "The data node is gone" of docs/restore.md. */
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { kvPaths } from "../../contracts/kv";
+import { request } from "../../scripts/systems/http";
+import { backup } from "./backups";
+import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
+import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
+import { replaceMachines } from "./runbook-replace";
+
+export const RESTORE_PAGE = "docs/restore.md";
+/** The lab's environment with the edits that the page asks for. */
+export const MOVED = "lab-without-server-1";
+const MOVED_CONVEX = "http://127.0.0.1:23310";
+const MOVED_API = "http://127.0.0.1:28787";
+/** From the start of the restore until Convex answers, in seconds. */
+const RTO = 180;
+
+export interface DataNodeLoss {
+  /** Runs between the kill and the first step of the runbook. */
+  readonly afterKill?: (killedAt: Date) => Promise<void>;
+}
+
+/** server-1 stays down. @returns GVFX_ENV and Convex's address from then on */
+export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): Promise<{
+  environment: string;
+  convexUrl: string;
+}> {
+  // A row that only the newest backup holds.
+  const marker = `written at ${new Date().toISOString()}`;
+  await killSwitch({ enabled: true, reason: marker });
+  await backup();
+  await killSwitch({ enabled: false });
+  await gvfxLab("break", "kill", "server-1");
+  await afterKill?.(new Date());
+
+  let operator = await restoreOperator(LAB);
+  const scratch = mkdtempSync(join(tmpdir(), "gvfx-runbook-"));
+  const values = { FILE: join(scratch, "export.zip") };
+  const outputs = new Map<string, string>();
+  const began = Date.now();
+  let recoverySeconds = Infinity;
+  try {
+    for (const step of stepsIn(operator.section(RESTORE_PAGE, "The data node is gone"))) {
+      for (const command of commandsIn(step)) outputs.set(command, await operator.run(command, { values }));
+      if (step.includes("`dataPlane.node")) operator = await restoreOperator(MOVED);
+      if (step.includes("--in-place")) {
+        // Out of order, both are refused at once, and the next step still works.
+        expect(await operator.run(`${GVFX} data restore --start`, { accept: [1] })).toContain("deploy data-plane");
+        expect(await operator.run(`${GVFX} deploy app --alone`, { accept: [1] })).toContain("a restore in place");
+      }
+      if (step.includes("deploy data-plane")) {
+        expect((await request(`${MOVED_CONVEX}/version`)).status).toBe(200);
+        recoverySeconds = (Date.now() - began) / 1_000;
+      }
+      if (step.includes("(#before-trading-goes-on)")) await resumeTrading(operator, marker);
+      if (step.includes("`CONVEX_URL`")) {
+        const { convexUrl, envFiles } = environment.dataMove;
+        await onLegacy(`sed -i 's|${convexUrl}|${operator.env.dataMove.convexUrl}|' ${envFiles.join(" ")}`);
+      }
+    }
+    expect(statSync(values.FILE).size).toBeGreaterThan(0);
+  } finally {
+    rmSync(scratch, { recursive: true });
+  }
+
+  const [restored, live] = ["--in-place", "fingerprint"].map((word) =>
+    tableHashes([...outputs].find(([command]) => command.includes(word))![1]),
+  );
+  expect(restored).toContainEqual(expect.stringMatching(/^ingestion_runs [1-9]/));
+  expect(live).toEqual(expect.arrayContaining(restored));
+  expect(await claimKinds()).not.toContain("restore");
+  expect(await operator.awaitChecks([`${GVFX} lease status`], 90)).toContain("server-2");
+  expect((await request("http://127.0.0.1:29090/-/healthy")).status).toBe(200);
+  process.stderr.write(`  data node lost: Convex answered after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
+  expect(recoverySeconds).toBeLessThan(RTO);
+  return { environment: MOVED, convexUrl: MOVED_CONVEX };
+}
+
+/** Replaces server-1 with a blank machine, which then takes the backups. The data stays on server-2. */
+export async function replaceDataNode(): Promise<{ environment: string }> {
+  const operator = new Operator(MOVED);
+  await replaceMachines(operator, ["server-1"]);
+  await operator.awaitChecks([`${GVFX} data backups --from server-1`], 180);
+  return { environment: MOVED };
+}
+
+export async function restoreOperator(selector: string): Promise<Operator> {
+  const operator = new Operator(selector);
+  await operator.logIn(operator.section(RESTORE_PAGE, "Credentials"));
+  return operator;
+}
+
+export async function claimKinds(): Promise<string[]> {
+  const { status, text } = await askConsul(`/v1/kv/${kvPaths(namespace).claims}?raw`);
+  return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
+}
+
+async function resumeTrading(operator: Operator, marker: string): Promise<void> {
+  for (const step of stepsIn(operator.section(RESTORE_PAGE, "Before trading goes on"))) {
+    await operator.runAll(commandsIn(step));
+    if (step.includes("/kill-switch")) {
+      expect(JSON.parse(await operator.run(`${GVFX} lease status --json`, { accept: [1] }))).toMatchObject({
+        verdict: "nobody",
+      });
+      await eventually(60, async () => expect(await killSwitch()).toEqual({ enabled: true, reason: marker }));
+      await killSwitch({ enabled: true, reason: "restore" });
+    }
+  }
+  await killSwitch({ enabled: false });
+}
+
+/** Sets an agent's kill switch through the API, or reads it. */
+async function killSwitch(set?: { enabled: boolean; reason?: string }): Promise<unknown> {
+  const { status, text } = await request(`${MOVED_API}/agents/gold-agent/kill-switch`, {
+    headers: { authorization: `Bearer ${await apiToken()}`, "content-type": "application/json" },
+    ...(set && { method: "POST", body: JSON.stringify(set) }),
+  });
+  expect(status).toBe(200);
+  return JSON.parse(text);
+}
+
+/** "name rows hash" of each table in a command's output. */
+function tableHashes(output: string): string[] {
+  return [...output.matchAll(/^ *(\S+) +(\d+) +([0-9a-f]{8,})$/gm)].map((match) => match.slice(1).join(" "));
+}

@@ -1,0 +1,39 @@
+/** Replaces lost machines by the runbook "A node is lost". */
+import { containerName } from "../../constructs/lab/names";
+import { JOBS } from "../../contracts/services";
+import { nodeWithoutData } from "../../environments/schema";
+import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
+import { deployStack } from "../../scripts/deploy/deploy";
+import { Engine } from "../../scripts/systems/docker";
+import { Terraform } from "../../scripts/systems/terraform/terraform";
+import { running } from "./lab-fixture";
+import type { Operator } from "./runbook";
+
+/** Stands in for the operator who prepares blank machines. The lab's state then has their new host keys. */
+export async function prepareMachines({ env }: Operator, names: readonly string[], disks = ""): Promise<void> {
+  const engine = new Engine();
+  for (const container of names.map(containerName)) {
+    await engine.text(["rm", "--force", "--volumes", container]);
+    await engine.text([
+      "volume",
+      "rm",
+      ...(await engine.lines(["volume", "ls", "--quiet", "--filter", `name=^${container}-${disks}`])),
+    ]);
+  }
+  await deployStack(env, "lab", { terraform: new Terraform(env), say: () => undefined });
+}
+
+/** Steps 4 and 5 of "A node is lost", for machines that are lost for good. */
+export async function replaceMachines(operator: Operator, names: readonly string[]): Promise<void> {
+  const [, , , replace, check] = await operator.open(nodeLoss);
+  const [, , purge, , , install] = replace.otherwise;
+  const nodes = JSON.parse(await operator.run("nomad node status -json")) as { ID: string; Name: string }[];
+  for (const { ID } of nodes.filter(({ Name }) => names.includes(Name)))
+    await operator.follow(purge, { values: { NODE_ID: ID } });
+  await prepareMachines(operator, names);
+  await operator.follow(install);
+  expect((await operator.awaitChecks(replace.look, 240)).match(/eligible +ready|4648 +alive/g)).toHaveLength(5);
+  for (const instruction of check.otherwise) await operator.follow(instruction);
+  await operator.awaitChecks(check.look, 240);
+  expect((await running(JOBS.metrics)).map(({ NodeName }) => NodeName)).toEqual([nodeWithoutData(operator.env).name]);
+}

@@ -1,0 +1,147 @@
+/** Each incident runbook, executed from its own text. The tests replace machines and leave the data on server-2. */
+import { JOBS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { nodeWithoutData } from "../../environments/schema";
+import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
+import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
+import { vaultSealed } from "../../scripts/build/runbooks/vault-sealed";
+import { request } from "../../scripts/systems/http";
+import { describeUnless } from "../systems/terraform/terraform";
+import {
+  access,
+  allocations,
+  dataTestsMissing,
+  environment,
+  eventually,
+  gvfxLab,
+  inMachine,
+  lab,
+  LAB,
+  running,
+} from "./lab-fixture";
+import { GVFX, Operator } from "./runbook";
+import { claimKinds, loseDataNodeAndRecover, MOVED, replaceDataNode, restoreOperator } from "./runbook-data-node";
+import { replaceMachines } from "./runbook-replace";
+
+jest.setTimeout(Duration.minutes(15).milliseconds);
+
+const dataNode = environment.nodes.find(({ name }) => name === environment.dataPlane.node)!;
+const otherNode = nodeWithoutData(environment).name;
+const THREE_VOTERS = /Failure ?Tolerance\W+1/;
+
+async function writeVault(path: string, body: object = {}): Promise<string> {
+  const { address, caPem, token } = access().vault;
+  const { status, text } = await request(`${address}/v1/${path}`, {
+    method: "POST",
+    ca: caPem,
+    headers: { "x-vault-token": token },
+    body: JSON.stringify(body),
+  });
+  if (status >= 300) throw new Error(`${path}: ${status} ${text}`);
+  return text;
+}
+
+describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs the lab's tailnet`), "runbooks", () => {
+  test("an undo with nothing to undo leaves no claim", async () => {
+    const operator = await restoreOperator(LAB);
+    await operator.run(`${GVFX} data restore --discard-old --confirm lab`);
+    expect(await operator.run(`${GVFX} data restore --undo --confirm lab`, { accept: [2] })).toContain(
+      "nothing was changed",
+    );
+    expect(await claimKinds()).toEqual([]);
+    await operator.run(`${GVFX} deploy app`);
+  });
+
+  test("Vault is sealed: a lost worker is replaced only after the unseal", async () => {
+    // The lab's OpenBao unseals itself when it starts. Sealed by hand, it needs recovery keys, which it creates only once.
+    const created = await writeVault("sys/rotate/recovery/init", { secret_shares: 3, secret_threshold: 2 });
+    const { keys } = (JSON.parse(created) as { data: { keys: string[] } }).data;
+    expect(keys).toHaveLength(3);
+    await writeVault("sys/seal");
+    const operator = new Operator(LAB);
+    const [find, unseal, check] = await operator.open(vaultSealed);
+    try {
+      expect(await operator.runAll(find.look, { accept: [2] })).toMatch(/Sealed +true/);
+      await operator.run(`${GVFX} lease status`);
+      const [worker] = await running(JOBS.worker);
+      await operator.follow(check.otherwise[0], { values: { ALLOC_ID: worker.ID } });
+      await eventually(90, async () =>
+        expect((await allocations(JOBS.worker)).find(({ ID }) => ID === worker.ID)?.ClientStatus).toBe("complete"),
+      );
+      await operator.run(`${GVFX} lease status`, { accept: [1] });
+      expect(await running(JOBS.worker)).toEqual([]);
+    } finally {
+      for (const unsealKey of keys.slice(0, 2)) await operator.runAll(unseal.look, { unsealKey });
+    }
+    expect(await operator.runAll(find.look)).toMatch(/Sealed +false/);
+    await operator.follow(check.otherwise[1]);
+    await operator.awaitChecks(check.look, 240);
+  });
+
+  test("no quorum: two stopped servers are started", async () => {
+    const stopped = [otherNode, "witness"];
+    for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
+    const operator = new Operator(LAB);
+    const [find, elect, , check] = await operator.open(quorumLoss);
+    expect((await operator.runAll(find.look, { accept: [0, 3] })).match(/^active$/gm)).toHaveLength(1);
+    await eventually(60, async () =>
+      expect(await operator.runAll(elect.look, { accept: [0, 1] })).toContain("No cluster leader"),
+    );
+    for (const on of stopped) await operator.follow(find.otherwise[1], { on });
+    await operator.awaitChecks(elect.look, 60);
+    expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
+    await operator.follow(check.otherwise[0]);
+  });
+
+  test("a node is lost with the worker, and returns", async () => {
+    const operator = new Operator(LAB);
+    const [find, worker, served, returns, check] = await operator.open(nodeLoss);
+    const [before] = await running(JOBS.worker);
+    if (before.NodeName !== otherNode) {
+      await operator.runAll([
+        `nomad node eligibility -disable ${before.NodeID}`,
+        `nomad alloc stop ${before.ID}`,
+        `nomad node eligibility -enable ${before.NodeID}`,
+      ]);
+      await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: otherNode }]));
+      await operator.awaitChecks(worker.look, 90);
+    }
+    await gvfxLab("break", "kill", otherNode);
+    try {
+      await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: dataNode.name }]));
+      expect(await operator.runAll(find.look)).toMatch(new RegExp(`${otherNode} .* (down|disconnected)`));
+      expect(await operator.awaitChecks(worker.look, 90)).toContain(dataNode.name);
+      await operator.follow(worker.otherwise[0]);
+      const smoke = await operator.runAll(served.look, { accept: [1] });
+      expect(smoke).toMatch(/pass +new rows come/);
+      for (const { on } of lab.published.filter(({ machine }) => machine === dataNode.name))
+        expect(smoke).not.toMatch(new RegExp(`fail .*:${on}`));
+      await operator.follow(served.otherwise[0]);
+    } finally {
+      await gvfxLab("heal");
+    }
+    await operator.awaitChecks(returns.look, 180);
+    await operator.follow(returns.otherwise[0], { on: otherNode });
+    await operator.awaitChecks(check.look, 180);
+  });
+
+  test("no quorum: the survivor becomes the only voter, and an app node and the witness are replaced", async () => {
+    const lost = [otherNode, "witness"];
+    await gvfxLab("break", "kill", ...lost);
+    const operator = new Operator(LAB);
+    const [find, , recover, check] = await operator.open(quorumLoss);
+    expect((await operator.runAll(find.look, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
+    await operator.follow(recover.otherwise[1], { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
+    expect(await operator.awaitChecks(recover.look, 90)).toContain(JOBS.postgres);
+    await replaceMachines(operator, lost);
+    expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
+  });
+
+  test("the data node is gone: trading resumes on the other node", async () => {
+    await loseDataNodeAndRecover();
+  });
+
+  test("the lost data node is replaced, and takes over the backups", async () => {
+    await replaceDataNode();
+  });
+});
