@@ -14,7 +14,7 @@ const metadata = { created_time: "2026-12-23T05:32:45Z", custom_metadata: null, 
 test("a secret that was deleted is written again, as its next version", async () => {
   answer = { status: 404, body: { data: { data: null, metadata: { ...metadata, version: 3 } } } };
   const gone = await client().readSecret("gvfx", "app/worker");
-  expect(gone).toEqual({ fields: {}, version: 3, deleted: true });
+  expect(gone).toEqual({ fields: {}, version: 3, deleted: true, destroyed: false });
   answer = { status: 200 };
   await client().writeSecret("gvfx", "app/worker", { API_TOKEN: "new" }, gone);
   expect(written()).toEqual({ options: { cas: 3 }, data: { API_TOKEN: "new" } });

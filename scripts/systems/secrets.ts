@@ -3,6 +3,7 @@ import { SECRETS } from "../../contracts/secrets";
 import { Missing } from "./credentials";
 import { atHand, type Door } from "./door";
 import { UnexpectedAnswer, Unreachable } from "./http";
+import { undeleteCommand } from "./vault";
 
 /**
  * From a variable of its name, for the day on which Vault is gone too, otherwise from Vault.
@@ -22,8 +23,10 @@ export async function secretValue(door: Door, field: string): Promise<string> {
       `neither ${field} nor VAULT_TOKEN is set; export one of them: ${field}="$(vault kv get -mount=${kvMount} -field=${field} ${home.path})", or a token that may read ${place}`,
     );
   try {
-    const value = (await vault.readSecret(kvMount, home.path))?.fields[field];
-    if (value) return value;
+    const secret = await vault.readSecret(kvMount, home.path);
+    if (secret?.fields[field]) return secret.fields[field];
+    const undelete = undeleteCommand(kvMount, home.path, secret);
+    if (undelete) throw new Error(`${place}, which holds ${field}, is deleted in Vault.\nFix: ${undelete}`);
   } catch (error) {
     if (error instanceof UnexpectedAnswer && error.status === 403)
       throw new Error(

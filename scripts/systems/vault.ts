@@ -51,7 +51,7 @@ const capabilitiesSchema = z.object({ data: z.record(z.string(), z.union([z.arra
 const secretSchema = z.object({
   data: z.object({
     data: z.record(z.string(), z.unknown()).nullable(),
-    metadata: z.object({ version: z.number() }),
+    metadata: z.object({ version: z.number(), destroyed: z.boolean().optional() }),
   }),
 });
 
@@ -64,6 +64,14 @@ export interface VaultSecret {
   readonly version: number;
   /** Its newest version was deleted: nothing can be read, and the next one goes on counting. */
   readonly deleted?: boolean;
+  /** The deleted version was also destroyed, so it cannot be undeleted. */
+  readonly destroyed?: boolean;
+}
+
+/** The command that restores a soft-deleted secret; undefined for any other. */
+export function undeleteCommand(mount: string, path: string, secret: VaultSecret | undefined): string | undefined {
+  if (!secret?.deleted || secret.destroyed) return undefined;
+  return `vault kv undelete -mount=${mount} -versions=${secret.version} ${path}`;
 }
 
 /** Statuses by which the health endpoint tells its states apart: active, standby, replicas, not initialized, sealed; apart from its cluster. */
@@ -130,7 +138,7 @@ export class VaultClient {
     const answer = await this.send(`/v1/${mount}/data/${path}`);
     // With metadata it is one whose newest version was deleted.
     const gone = answer.status === 404 && secretSchema.safeParse(parseJson(answer.text)).data;
-    if (gone) return { fields: {}, version: gone.data.metadata.version, deleted: true };
+    if (gone) return { fields: {}, ...gone.data.metadata, deleted: true };
     if (answer.status === 404) return undefined;
     const { data } = secretSchema.parse(this.read(answer, `Vault's secret ${path}`));
     const all = Object.entries(data.data ?? {});

@@ -103,8 +103,21 @@ test("init leaves what is there, and every other field of a path", async () => {
   expect(vault.field("TIMESCALE_URL")).toContain("also-kept-by-init");
 });
 
-test("what was deleted is made again, and so is a path that nothing is required in", async () => {
-  const deleted = { fields: {}, version: 4, deleted: true };
+test("init writes nothing while a path is soft-deleted, check advises undelete, and put replaces it", async () => {
+  await gvfxSecrets(["init"], { prompt: async () => "given-value" });
+  vault.paths.set("ops/backup", { fields: {}, version: 4, deleted: true });
+  vault.writes.length = 0;
+  expect(await scene("a soft-deleted path", ["init"])).toBe(2);
+  expect(vault.writes).toEqual([]);
+  expect((await gvfxSecrets(["check"])).written).toMatch(/BACKUP_KEY .*undelete -mount=gvfx -versions=4 ops\/backup/);
+  expect(await scene("a soft-deleted path", ["put", "BACKUP_KEY", "--file", "-"], { readInput: () => "own-key" })).toBe(
+    0,
+  );
+  expect(vault.field("BACKUP_KEY")).toBe("own-key");
+});
+
+test("what was destroyed is made again, and so is a path that nothing is required in", async () => {
+  const deleted = { fields: {}, version: 4, deleted: true, destroyed: true };
   for (const path of ["data/postgres", "app/worker"]) vault.paths.set(path, deleted);
   await gvfxSecrets(["init"]);
   expect(vault.field("POSTGRES_PASSWORD")).toMatch(/^\w{20,}/);

@@ -34,7 +34,9 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
       ...{ field, path, readers, origin },
       ...rest,
     }));
-    answer({ secrets, missingPaths: state.missingPaths }, () => stateText(env.vault.kvMount, state));
+    answer({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
+      stateText(env.vault.kvMount, state),
+    );
     return exitCodeOf(state);
   };
 
@@ -121,7 +123,8 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
       run(async ({ env, door, complain }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
         const secret = secretOf(field);
         const vault = vaultOf(door);
-        const { state } = stateOf(env, await readPaths(env, vault)).secrets.find((one) => one.secret.field === field)!;
+        const { secrets, deletedPaths } = stateOf(env, await readPaths(env, vault));
+        const { state } = secrets.find((one) => one.secret.field === field)!;
         if (state === "present" && !flags.overwrite)
           throw new Error(
             `${field} is in ${env.vault.kvMount}/${secret.path} already, and was left as it is; --overwrite replaces it, and its readers (${secret.readers.join(", ") || "an operator's commands"}) have the new one from their next start on`,
@@ -129,6 +132,11 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
         const value = await given.value(field, flags);
         const written = await putSecrets(env, vault, new Map([[secret, value]]));
         complain(`written: ${written.join(", ")}`);
+        if (deletedPaths.has(secret.path))
+          complain(
+            `${env.vault.kvMount}/${secret.path} was deleted, so its new version has none of the earlier values.\n` +
+              `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
+          );
         return STATUS.well;
       }),
     );

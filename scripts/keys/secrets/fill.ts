@@ -1,4 +1,5 @@
 /** Writes missing secrets to Vault: generated ones, and those that an operator gives. Existing ones are never overwritten unasked. */
+import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { UnexpectedAnswer } from "../../systems/http";
@@ -22,6 +23,7 @@ export interface Filled {
 export async function fillSecrets(env: Environment, vault: KeyValue, ask: Ask): Promise<Filled> {
   const paths = await readPaths(env, vault);
   const state = stateOf(env, paths);
+  refuseDeleted([...state.deletedPaths]);
   const values: Record<string, string> = { ...valuesOf(paths) };
   const fresh = new Map<string, Record<string, string>>();
   const add = ({ path, field }: Secret, value: string): void => {
@@ -67,6 +69,9 @@ export async function putSecrets(
     if (secret.origin === "derived" && derivationOf(secret).of.some((field) => Object.hasOwn(fresh, field)))
       fresh[secret.field] = derivationOf(secret).make(env, values);
   const written = SECRETS.filter(({ field }) => Object.hasOwn(fresh, field));
+  const derivedOnly = (path: string): boolean =>
+    written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
+  refuseDeleted([...stateOf(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
   for (const path of new Set(written.map((secret) => secret.path))) {
     const fields = Object.fromEntries(
       written.flatMap((secret) =>
@@ -78,6 +83,20 @@ export async function putSecrets(
     await write(env, vault, path, fields, paths.get(path));
   }
   return written.map(({ field }) => field);
+}
+
+/** A new version would hide the deleted one, whose values the backups and databases still need. */
+function refuseDeleted(deleted: readonly (readonly [path: string, undelete: string])[]): void {
+  if (deleted.length === 0) return;
+  const paths = deleted.map(([path]) => path);
+  throw new ProblemError(
+    "secret-deleted",
+    { paths },
+    `nothing was written: ${paths.join(", ")} ${paths.length === 1 ? "is" : "are"} deleted in Vault and can be restored.\n` +
+      `New values would replace secrets that backups, databases or jobs may still need.\n` +
+      `Fix: ${deleted.map(([, undelete]) => undelete).join(" && ")}\n` +
+      `To replace a value on purpose: gvfx secrets put <field>`,
+  );
 }
 
 /** A backup's repository, and its copy in S3, keep the old key until the next run of the backup changes it. */

@@ -4,7 +4,7 @@ import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsToken } from "../../../runtime/guardian/destination.mjs";
 import { UnexpectedAnswer } from "../../systems/http";
-import type { VaultClient, VaultSecret } from "../../systems/vault";
+import { undeleteCommand, type VaultClient, type VaultSecret } from "../../systems/vault";
 import { derivationOf } from "./values";
 
 /** stale: it follows from another secret that has changed since. unreadable: the token may not look. */
@@ -23,6 +23,8 @@ export interface SecretsState {
   readonly jobs: readonly JobName[];
   /** Paths that are not there: a template that reads one waits for it, for ever. */
   readonly missingPaths: readonly string[];
+  /** Soft-deleted paths, each with the command that restores it. Their secrets count as missing. */
+  readonly deletedPaths: ReadonlyMap<string, string>;
 }
 
 export type KeyValue = Pick<VaultClient, "readSecret" | "writeSecret">;
@@ -79,6 +81,12 @@ export function stateOf(env: Environment, paths: ReadonlyMap<string, AtPath>): S
       required: secret.required || needed.has(secret.field),
     })),
     jobs: jobsOf(env),
+    deletedPaths: new Map(
+      [...paths].flatMap(([path, at]) => {
+        const undelete = at !== "unreadable" && undeleteCommand(env.vault.kvMount, path, at);
+        return undelete ? [[path, undelete] as const] : [];
+      }),
+    ),
     missingPaths: [
       ...new Set(
         SECRETS.filter(({ readers, path }) => readers.length > 0 && isNothing(paths.get(path))).map(({ path }) => path),

@@ -21,13 +21,14 @@ export function exitCodeOf(state: SecretsState): 0 | 1 | 2 {
 }
 
 /** How each may be brought. */
-function remedy({ secret: { field, origin } }: SecretState): string {
-  return origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init";
+function remedy({ secret: { field, path, origin } }: SecretState, { deletedPaths }: SecretsState): string {
+  return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }
 
 export function stateText(mount: string, state: SecretsState): string {
   const line = (one: SecretState): string =>
-    `    ${one.secret.field.padEnd(24)} ${`${mount}/${one.secret.path}`.padEnd(30)} ${STATES[one.state]}${one.state === "unreadable" ? "" : `: ${remedy(one)}`}`;
+    `    ${one.secret.field.padEnd(24)} ${`${mount}/${one.secret.path}`.padEnd(30)} ${STATES[one.state]}${one.state === "unreadable" ? "" : `: ${remedy(one, state)}`}`;
+  const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));
   const needs = needsOf(state);
   const there = state.secrets.filter((secret) => secret.state === "present").length;
   const lacking = state.secrets.filter((secret) => secret.required && secret.state !== "present").length;
@@ -43,12 +44,15 @@ export function stateText(mount: string, state: SecretsState): string {
         ? [`  ${job === "operator" ? "an operator" : job} also takes, where you have them`, ...without.map(line)]
         : []),
     ]),
-    ...(state.missingPaths.length > 0
+    ...(toCreate.length > 0
       ? [
-          `  jobs wait until Vault has ${state.missingPaths.length === 1 ? "this path" : "these paths"}, ` +
-            `which may be empty: ${state.missingPaths.map((path) => `${mount}/${path}`).join(", ")}; make them: gvfx secrets init`,
+          `  jobs wait until Vault has ${toCreate.length === 1 ? "this path" : "these paths"}, ` +
+            `which may be empty: ${toCreate.map((path) => `${mount}/${path}`).join(", ")}; make them: gvfx secrets init`,
         ]
       : []),
+    ...[...state.deletedPaths.keys()].map(
+      (path) => `  ${mount}/${path} is deleted and can be restored; its readers wait for it`,
+    ),
     `${there} of ${counted(state.secrets.length, "secret")} are in Vault; ` +
       (exitCodeOf(state) === 0
         ? "nothing that is required is missing"
