@@ -51,6 +51,21 @@ export function leadsNowhere(values: readonly DocumentationValue[]): boolean {
   return values.some(({ path }) => REACHED.test(path));
 }
 
+/** The IP addresses and the example's host names in a text, such as a URL. */
+export function hostsIn(text: string): string[] {
+  return text.split(/[^\w.-]+/).filter((word) => NAME.test(word) || ADDRESS.test(word));
+}
+
+/** Hosts left from the example, each with the first path that names it. One that the operator's cluster also has is not. */
+export function exampleHosts(environment: object): Map<string, string> {
+  const left = documentationValues(environment);
+  const own = strings(environment)
+    .filter(({ path }) => /^(nodes|witness|consul|vault)\b/.test(path) && !left.some((found) => found.path === path))
+    .flatMap(({ value }) => hostsIn(value));
+  const hosts = left.flatMap(({ path, value }) => hostsIn(value).map((host) => [host, path] as const));
+  return new Map(hosts.filter(([host]) => !own.includes(host)).reverse());
+}
+
 /** The values by the part of the environment that they are in: `nodes`, and which of it. */
 export function byPart(values: readonly DocumentationValue[]): [part: string, fields: string][] {
   return [...new Set(values.map(partOf))].map((part) => [

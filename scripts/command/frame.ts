@@ -9,6 +9,7 @@ import { told } from "../../environments/errors";
 import type { Variables } from "../systems/credentials";
 import type { Door } from "../systems/door";
 import { doorTo } from "../systems/doors";
+import { checkEnvironment } from "./example-guard";
 import { Interrupted, interruptible } from "./interrupt";
 import { sentenceALine, toErrors, toOutput } from "./output";
 import { silentProgress, terminalProgress, type Progress } from "./progress";
@@ -88,7 +89,7 @@ export function framed(environment: () => Environment, surroundings: Surrounding
       const command = given.at(-1) as Command;
       const perform = async (signal: AbortSignal): Promise<void> => {
         const task = taskOf(
-          environment,
+          () => checkEnvironment(command, environment()),
           surroundings,
           command.optsWithGlobals<{ json?: boolean }>().json === true,
           signal,

@@ -1,7 +1,5 @@
 /** The operator's command line: every command there is. */
 import { Command } from "commander";
-import { filledIn } from "../../environments/documentation";
-import { fileOf } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 import { version } from "../../package.json";
 import { acceptanceCommands } from "../health/acceptance/command";
@@ -17,6 +15,7 @@ import { doctorCommand } from "../health/doctor/command";
 import { drillCommand } from "../drill/command";
 import { hcpCommand } from "../deploy/hcp/command";
 import { imagesCommand } from "../deploy/images/command";
+import { guardCommands } from "./example-guard";
 import { mustBeCheckout } from "./invocation";
 import { labCommand } from "../lab/command";
 import { leaseCommand } from "../worker/command";
@@ -30,10 +29,6 @@ import { authorityCommand, rotateCommand } from "../keys/rotation/command";
 import { secretsCommand } from "../keys/secrets/command";
 
 export function gvfxProgram(environment: () => Environment): Command {
-  const own = (): Environment => {
-    const env = environment();
-    return filledIn(env, fileOf(env.name));
-  };
   const program = new Command("gvfx")
     .description(
       "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by its name or the path of its file (default: production).",
@@ -46,12 +41,12 @@ export function gvfxProgram(environment: () => Environment): Command {
   const commands = [
     previewCommand(environment),
     doctorCommand(),
-    statusCommand(own),
+    statusCommand(environment),
     alertsCommand(environment),
-    ...insideCommands(own),
-    openCommand(own),
-    diffCommand(own),
-    deployCommand(own),
+    ...insideCommands(environment),
+    openCommand(environment),
+    diffCommand(environment),
+    deployCommand(environment),
     reviewCommand(environment),
     secretsCommand(environment),
     rotateCommand(environment),
@@ -69,5 +64,5 @@ export function gvfxProgram(environment: () => Environment): Command {
     docs,
   ];
   for (const command of commands) program.addCommand(command);
-  return program;
+  return guardCommands(program);
 }

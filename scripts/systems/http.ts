@@ -2,6 +2,7 @@
 import http from "node:http";
 import https from "node:https";
 import { Duration } from "../../contracts/units";
+import { refuseExampleHost } from "./example-hosts";
 
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -102,6 +103,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Answ
     : new http.Agent(bounds);
 
   return new Promise((resolve, reject) => {
+    refuseExampleHost(host);
     const sentAt = Date.now();
     let connected = false;
     const send = (secure ? https : http).request(url, {

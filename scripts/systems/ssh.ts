@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
+import { refuseExampleHost } from "./example-hosts";
 
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -54,6 +55,7 @@ const REMOTE_SHELL = `sh -c 'if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null
  * @param command what the login shell runs: it is seen in the node's list of processes, so no secret may be in it
  */
 export function sshArguments(target: SshTarget, knownHosts: string, command = REMOTE_SHELL): string[] {
+  refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
     BatchMode: "yes",

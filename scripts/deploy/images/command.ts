@@ -137,9 +137,10 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
     )
     .action(
       run(async (task, { source, only = APP_ROLES, allowDirty }: SourceFlags) => {
+        const options = push(task);
         const tag = tagOf(absolute(source!), { allowDirty, now: task.now() });
         const entries = new Map<ImageRole, LockedImage>();
-        for (const role of only) entries.set(role, await pushImage(`${task.env.images[role]}:${tag}`, push(task)));
+        for (const role of only) entries.set(role, await pushImage(`${task.env.images[role]}:${tag}`, options));
         pin(task, entries);
       }),
     );
