@@ -4,6 +4,8 @@ import { basename, dirname, join } from "node:path";
 import { App } from "cdktf";
 import { Guardrails, RESOURCE_RULES, secretsInSynthesized } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
+import { requireSecretsDelivered } from "./constructs/jobs/secret-delivery";
+import { NomadJob } from "./constructs/nomad/job";
 import { STACK_IDS } from "./contracts/stacks";
 import { authorityOf, imageLock, rotationOf } from "./environments/files";
 import { otherBackends } from "./environments/load";
@@ -11,6 +13,8 @@ import type { Environment } from "./environments/schema";
 import { forgetOtherStates } from "./constructs/state/initialization";
 import { stackFiles, writeInPlace } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
+import { findMissingState, setPlanRefusal } from "./constructs/state/missing-state";
+import { makeStatesPrivate } from "./constructs/state/privacy";
 import { AppStack } from "./stacks/app";
 import { CutoverStack } from "./stacks/cutover";
 import { DataPlaneStack } from "./stacks/data-plane";
@@ -40,6 +44,12 @@ export function declareStacks(
 
   const cutover = new CutoverStack(app, "cutover", shared);
   cutover.addDependency(application);
+
+  const constructs = [dataPlane, application, cutover].flatMap((stack) => stack.node.findAll());
+  requireSecretsDelivered(
+    environment,
+    constructs.flatMap((job) => (job instanceof NomadJob ? [job.spec] : [])),
+  );
 
   Guardrails.on(app, {
     protect: environment.protect,
@@ -71,6 +81,8 @@ export function synthesize(environment: Environment, outdir?: string): void {
 export function synthesizeInPlace(environment: Environment, asked?: string): string {
   const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir), asked);
   forgetOtherStates(folder, STACK_IDS, otherBackends(environment.name));
+  makeStatesPrivate(environment, folder);
+  for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
   return folder;
 }
 

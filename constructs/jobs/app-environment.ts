@@ -85,15 +85,8 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
 export const WORKER_METRICS_PORT = 9465;
 
 function secretSources(service: AppService): EnvSpec {
-  const keys = new Set(
-    entriesFor(service)
-      .filter((e) => e.secret)
-      .map((e) => e.key),
-  );
   return Object.fromEntries(
-    secretsFor(APP_SERVICE_JOB[service])
-      .filter((s) => keys.has(s.field))
-      .map((s) => [s.field, { from: "secret" } as EnvSource]),
+    secretsFor(APP_SERVICE_JOB[service]).map((s) => [s.field, { from: "secret" } as EnvSource]),
   );
 }
 

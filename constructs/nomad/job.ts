@@ -21,10 +21,12 @@ export interface NomadJobProps {
 
 export class NomadJob extends Construct {
   readonly resource: Job;
+  readonly spec: JobSpec;
 
   constructor(scope: Construct, id: string, props: NomadJobProps) {
     super(scope, id);
     const { job } = props;
+    this.spec = job;
     const timeout = deployTimeout(job).toString();
     const unpinned = unpinnedImages(job);
     const preconditions = [

@@ -1,6 +1,7 @@
 /** Deploys several stacks, one after the other, each as far as the operator agrees. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
 import { STACK_IDS } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
 import { describePlan } from "./diff/describe";
@@ -51,8 +52,17 @@ export async function deployStacks(
   const steps: string[] = [];
   for (const [at, stack] of ids.entries()) {
     if (options.signal.aborted) return false;
+    const missing = findMissingState(env, stack);
+    if (missing) throw missing;
     const made = await options.synthesize(env);
     const deployed = await options.terraform.deployed(stack).catch(() => undefined);
+    if (
+      env.backend.kind === "hcp" &&
+      stack === "foundation" &&
+      deployed?.length === 0 &&
+      existsSync(env.nomad.authorityFile)
+    )
+      throw missingStateError(env, `workspace ${env.backend.workspacePrefix}-${stack}`);
     const first = deployed !== undefined && isFirstDeploy(stack, deployed);
     if (!(await deployOne(env, stack, made, ids, options))) return false;
     if (first) steps.push(...stepsAfterFirst(env, stack, existsSync));

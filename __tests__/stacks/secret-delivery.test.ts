@@ -1,0 +1,27 @@
+import { App } from "cdktf";
+import { SECRETS, type Secret } from "../../contracts/secrets";
+import { JOBS } from "../../contracts/services";
+import { declareStacks } from "../../synth";
+import { environment } from "../jobs/worked-example";
+import { problem } from "../command/problem";
+
+test.each([
+  [JOBS.worker, "app/worker", "NEW_TOKEN", true],
+  [JOBS.api, "app/trading", "BINGX_API", false],
+  [JOBS.guardian, "ops/alert", "ALERT", false],
+  [JOBS.postgres, "ops/other", "POSTGRES_PASSWORD", true],
+  [JOBS.gateway, "ops/gateway", "NEW_TOKEN", true],
+])("synth fails when %s is declared to read %s %s and no template does", (job, path, field, required) => {
+  const catalog = SECRETS as Secret[];
+  catalog.push({ field, path, readers: [job], origin: "operator", required, purpose: "a planted defect" });
+  try {
+    expect(() => declareStacks(new App(), environment)).toThrow(
+      // The app's contract refuses it first.
+      path.startsWith("app/")
+        ? `${field} is not in the contract`
+        : problem("secret-not-delivered", { undelivered: [{ job, field }] }),
+    );
+  } finally {
+    catalog.pop();
+  }
+});

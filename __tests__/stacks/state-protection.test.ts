@@ -1,0 +1,75 @@
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { findMissingState } from "../../constructs/state/missing-state";
+import { makeStatesPrivate } from "../../constructs/state/privacy";
+import { production } from "../../environments/example";
+import type { Environment } from "../../environments/schema";
+import { deployStacks, type DeployStacksOptions } from "../../scripts/deploy/stacks";
+import { synthesizeInPlace } from "../../synth";
+import { problem } from "../command/problem";
+import { environment } from "../jobs/worked-example";
+
+const env: Environment = {
+  ...environment,
+  backend: { kind: "local", folder: "states" },
+  nomad: { ...environment.nomad, authorityFile: "ca.pem" },
+};
+const DEPLOYED = JSON.stringify({ resources: [{ type: "tls_private_key" }] });
+const modeOf = (path: string): number => statSync(path).mode & 0o777;
+
+const home = process.cwd();
+let folder: string;
+beforeEach(() => {
+  process.chdir((folder = mkdtempSync(join(tmpdir(), "gvfx-state-"))));
+  mkdirSync("states");
+  chmodSync("states", 0o755);
+  writeFileSync("ca.pem", (production.lease.fallback as { authority: { pem: string } }).authority.pem);
+});
+afterEach(() => {
+  process.chdir(home);
+  rmSync(folder, { recursive: true });
+});
+
+test.each([undefined, "", '{"resources":[]}'])(
+  "state %p is lost beside a CA file, and a first deploy without",
+  (text) => {
+    if (text !== undefined) writeFileSync("states/foundation.tfstate", text);
+    for (const stack of ["foundation", "app"]) expect(findMissingState(env, stack)).toEqual(problem("state-missing"));
+    rmSync("ca.pem");
+    expect(findMissingState(env, "foundation")).toBeUndefined();
+  },
+);
+
+test.each(["foundation", "app"])("app can be deployed with only the state of %s", (stack) => {
+  writeFileSync(`states/${stack}.tfstate`, DEPLOYED);
+  expect(findMissingState(env, "app")).toBeUndefined();
+});
+
+test.each<Environment["backend"]>([
+  env.backend,
+  { kind: "hcp", hostname: "hcp.invalid", organization: "o", project: "p", workspacePrefix: "gvfx" },
+])("deploy refuses an empty $kind state before it plans", async (backend) => {
+  const doubles = { terraform: { deployed: async () => [] }, synthesize: async () => ({}), signal: { aborted: false } };
+  const deploy = deployStacks({ ...env, backend }, ["foundation"], doubles as unknown as DeployStacksOptions);
+  await expect(deploy).rejects.toThrow(problem("state-missing", { authorityFile: "ca.pem" }));
+});
+
+test("synth blocks plans until the state is restored, and makes states private", () => {
+  rmSync("states", { recursive: true });
+  const stack = join(synthesizeInPlace(env), "stacks", "foundation");
+  expect([existsSync(join(stack, "missing-state.tf.json")), modeOf("states")]).toEqual([true, 0o700]);
+
+  const files = ["states/foundation.tfstate", "states/app.tfstate.backup", join(stack, "errored.tfstate")];
+  for (const file of files) writeFileSync(file, DEPLOYED, { mode: 0o644 });
+  chmodSync("states", 0o755);
+  synthesizeInPlace(env);
+  expect(existsSync(join(stack, "missing-state.tf.json"))).toBe(false);
+  expect(["states", ...files].map(modeOf)).toEqual([0o700, 0o600, 0o600, 0o600]);
+});
+
+test("a folder with other content keeps its mode", () => {
+  for (const file of ["states/notes.md", "states/app.tfstate"]) writeFileSync(file, "", { mode: 0o644 });
+  makeStatesPrivate(env);
+  expect(["states", "states/app.tfstate"].map(modeOf)).toEqual([0o755, 0o600]);
+});

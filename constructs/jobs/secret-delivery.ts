@@ -1,0 +1,35 @@
+/** Checks that each job receives every secret that the catalog declares for it. */
+import { ProblemError } from "../../contracts/problem";
+import { SECRETS, type Secret } from "../../contracts/secrets";
+import type { Environment } from "../../environments/schema";
+import type { JobSpec } from "../nomad/spec";
+
+/** @throws ProblemError that lists every secret which no template of its job reads */
+export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec[]): void {
+  const withheld = withheldSecrets(env);
+  const undelivered = jobs.flatMap((job) =>
+    SECRETS.filter(({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field))
+      .filter((secret) => !readsSecret(job, env.vault.kvMount, secret))
+      .map(({ field }) => ({ job: job.id, field })),
+  );
+  if (undelivered.length === 0) return;
+  throw new ProblemError(
+    "secret-not-delivered",
+    { undelivered },
+    `secrets are declared for jobs that would start without them:\n` +
+      undelivered.map(({ job, field }) => `  ${job}: no template reads ${field}\n`).join("") +
+      `Fix: add the field to the job's secretEnvTemplate, or remove the job from its readers in contracts/secrets.ts`,
+  );
+}
+
+/** Secrets of features that the environment turns off. */
+function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
+  return backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
+}
+
+function readsSecret({ group }: JobSpec, mount: string, { path, field }: Secret): boolean {
+  const reference = new RegExp(`\\.Data\\.data(\\.| ")${field}\\b`);
+  return group.tasks
+    .flatMap(({ templates = [] }) => templates.flatMap(({ data }) => data.split("with secret ")))
+    .some((block) => block.startsWith(`"${mount}/data/${path}"`) && reference.test(block));
+}

@@ -1,0 +1,47 @@
+/** The CA file shows that foundation was deployed. Beside it, an empty state is a lost state, not a first deploy. */
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ProblemError } from "../../contracts/problem";
+import type { Environment } from "../../environments/schema";
+
+/** @param state where foundation's state should be */
+export function missingStateError({ name, nomad: { authorityFile } }: Environment, state: string): ProblemError {
+  return new ProblemError(
+    "state-missing",
+    { state, authorityFile },
+    `The state of foundation (${state}) is missing or empty, but ${authorityFile} shows that "${name}" was deployed.\n` +
+      `A deploy would replace the cluster's CA, keys and tokens.\n` +
+      `Fix: restore the state from a backup or from the machine that deployed it. Only if the cluster no longer exists, delete ${authorityFile}.`,
+  );
+}
+
+/** Checks local states. A stack that has its own state can be deployed without foundation's. */
+export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
+  const { backend, nomad } = env;
+  if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.authorityFile)) return undefined;
+  const files = ["foundation", stack].map((id) => join(backend.folder, `${id}.tfstate`));
+  return files.every(isEmpty) ? missingStateError(env, files[0]) : undefined;
+}
+
+function isEmpty(file: string): boolean {
+  if (!existsSync(file)) return true;
+  try {
+    const { resources = [] } = JSON.parse(readFileSync(file, "utf8").trim() || "{}") as { resources?: unknown[] };
+    return resources.length === 0;
+  } catch {
+    // Terraform refuses an unreadable state itself.
+    return false;
+  }
+}
+
+/**
+ * Makes Terraform itself refuse to plan a stack, or lifts that refusal. Synth cannot fail instead: it does not know
+ * whether cdktf will deploy, and must work in a fresh clone. A separate file keeps cdk.tf.json the same on every machine.
+ * @param folder of the synthesized stack
+ */
+export function setPlanRefusal(folder: string, problem: Error | undefined): void {
+  const file = join(folder, "missing-state.tf.json");
+  if (!problem) return rmSync(file, { force: true });
+  const validation = { condition: "${var.state_exists}", error_message: problem.message };
+  writeFileSync(file, JSON.stringify({ variable: { state_exists: { default: false, validation } } }, null, 2));
+}
