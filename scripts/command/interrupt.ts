@@ -1,12 +1,14 @@
 /** How an operator's interrupt is taken. */
+import { closeSync } from "node:fs";
+import { isatty } from "node:tty";
 
-const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Work that stopped because it was asked to; the message says how the rest is done. */
 export class Interrupted extends Error {}
 
 /**
- * Does work that Ctrl-C and SIGTERM ask for an end, instead of ending the process: it stops where that is safe.
+ * Does work that Ctrl-C, SIGTERM and a closed terminal ask for an end, instead of ending the process: it stops where that is safe.
  * @param work is given the signal, and says itself what came of it
  * @param onInterrupt is called at the first of them, to say so or to end more than heeds the signal
  */
@@ -47,4 +49,16 @@ export function uninterrupted<T>(
       }),
     () => say("interrupted: the step that is under way is brought to its end"),
   );
+}
+
+/** Treats a closed pipe (EPIPE, as after `head`) or terminal (EIO) as Ctrl-C, so that a failed write cannot skip the cleanup. */
+export function tolerateClosedOutput(): void {
+  for (const stream of [process.stdout, process.stderr])
+    stream.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code !== "EPIPE" && error.code !== "EIO") throw error;
+      process.emit("SIGINT");
+    });
+  // At exit Node restores the terminal's settings, and aborts if the terminal was closed. It skips closed descriptors.
+  const terminals = [0, 1, 2].filter((fd) => isatty(fd));
+  process.once("exit", () => terminals.filter((fd) => !isatty(fd)).forEach((fd) => closeSync(fd)));
 }

@@ -10,7 +10,7 @@ export const STATUS = {
   notDone: 2,
   /** Nothing is known to be amiss, and not all of it could be seen. */
   inconclusive: 3,
-  /** Ctrl-C or SIGTERM: what shells give a process that SIGINT ended. */
+  /** Ctrl-C, SIGTERM or SIGHUP: what shells give a process that SIGINT ended. */
   interrupted: 130,
 } as const;
 

@@ -10,6 +10,8 @@ export function askAtTerminal(question: string): Promise<string> {
       terminal.close();
       process.emit("SIGINT");
     });
+    // On a closed terminal, reading and leaving raw mode both fail.
+    terminal.on("error", () => answered(""));
     terminal.once("close", () => answered(""));
     terminal.question(question, (answer) => {
       answered(answer);

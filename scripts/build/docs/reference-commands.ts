@@ -16,7 +16,7 @@ Each is typed as \`npm run gvfx -- ‹command›\`; \`--help\` after it says mor
 | ${STATUS.notWell} | it is not well, or it was refused; where marked ¹, also: it could not be done |
 | ${STATUS.notDone} | it could not be asked or done |
 | ${STATUS.inconclusive} | nothing is known to be amiss, and not all of it could be seen |
-| ${STATUS.interrupted} | Ctrl-C or SIGTERM |
+| ${STATUS.interrupted} | Ctrl-C, SIGTERM or SIGHUP |
 
 | command | |
 |---|---|

@@ -2,11 +2,14 @@
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { z } from "zod";
+import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
+import { makeStatesPrivate } from "../../../constructs/state/privacy";
 import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { mustNotBeginEmpty } from "../../deploy/hcp/former-states";
 import { tellingWaits } from "../../deploy/hcp/waiting";
+import { Interrupted, interruptible } from "../../command/interrupt";
 import { gvfxFor } from "../../command/invocation";
 import { run, type Finished, type RunOptions } from "../run";
 import { readSynthesized } from "../../deploy/preview/synthesized";
@@ -19,7 +22,7 @@ export type StackId = (typeof STACK_IDS)[number];
 /** In a lab the machines are a stack too. */
 export type AnyStackId = StackId | "lab";
 
-/** An interrupted run still finishes the resource that it began, and locks the state until then. */
+/** An interrupted run holds the state's lock until its providers have stopped. */
 const LOCK_WAIT = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
@@ -66,7 +69,16 @@ export class Terraform {
 
   /** Downloads or links providers; nothing to do while the stack asks for the same ones. */
   async init(stack: AnyStackId): Promise<void> {
+    const missing = findMissingState(this.env, stack);
+    if (missing) throw missing;
+    await this.prepare(stack);
+  }
+
+  private async prepare(stack: AnyStackId): Promise<void> {
     mustNotBeginEmpty(this.env, stack);
+    // The state may have been restored since the last synth.
+    setPlanRefusal(this.folder(stack), undefined);
+    makeStatesPrivate(this.env);
     await initialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
   }
 
@@ -107,29 +119,23 @@ export class Terraform {
   /** Applies a saved plan. Terraform refuses it when the state has changed since. */
   async applyPlan(stack: AnyStackId, file: string, options: Pick<RunOptions, "onLine" | "signal"> = {}): Promise<void> {
     await this.init(stack);
-    // With a signal, the caller decides what an interrupt at the terminal does.
-    await this.applied(stack, ["apply", "-input=false", "-no-color", LOCK_WAIT, resolve(file)], {
-      ...options,
-      ownGroup: options.signal !== undefined,
-    });
+    await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_WAIT, resolve(file)], options);
   }
 
   /** Deploys without a look at the plan, for commands that know what they change. */
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
-    // An interrupt waits until the apply is done: a resource that is being replaced is gone in between.
-    await this.applied(stack, [...APPLY, LOCK_WAIT, ...chosen(options)], {
+    // An interrupt waits until a targeted apply is done: a resource that is being replaced is gone in between.
+    await this.change(stack, [...APPLY, LOCK_WAIT, ...chosen(options)], {
       onLine: options.onLine,
-      ownGroup: chosen(options).length > 0,
+      finish: chosen(options).length > 0,
     });
   }
 
   async destroy(stack: AnyStackId, onLine?: (line: string) => void): Promise<void> {
-    await this.init(stack);
-    await this.terraform(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_WAIT], {
-      onLine,
-      logAs: "destroy",
-    });
+    // An empty state is harmless here, and expected when a destroy is repeated.
+    await this.prepare(stack);
+    await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_WAIT], { onLine });
   }
 
   /** Addresses of what is deployed; none before the first deploy. */
@@ -150,17 +156,35 @@ export class Terraform {
     );
   }
 
-  private async applied(
+  /**
+   * Runs an apply or a destroy. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes its state
+   * and releases its lock. So it runs outside the terminal's process group, gets one SIGINT, and is waited for.
+   * @param options.signal replaces this process's interrupts
+   * @param options.finish let it run to its end after an interrupt. @default false
+   */
+  private change(
     stack: AnyStackId,
     args: readonly string[],
-    options: Pick<RunOptions, "onLine" | "signal" | "ownGroup">,
+    options: Pick<RunOptions, "onLine" | "signal"> & { readonly finish?: boolean },
   ): Promise<void> {
-    const began = Date.now();
-    try {
-      await this.terraform(stack, args, { ...options, logAs: "apply" });
-    } catch (error) {
-      throw await explained(this.env, stack, error, began);
-    }
+    return interruptible(async (interrupt) => {
+      const signal = options.finish ? undefined : (options.signal ?? interrupt);
+      if (signal?.aborted) throw new Interrupted(`interrupted before ${stack} was changed`);
+      const began = Date.now();
+      try {
+        await this.terraform(stack, args, { onLine: options.onLine, signal, ownGroup: true, logAs: args[0] });
+      } catch (error) {
+        if (!signal?.aborted) throw await explained(this.env, stack, error, began);
+        throw new Interrupted(
+          `${(error as Error).message}\n${stack} was interrupted. A provisioner that was running was stopped midway, and the next deploy runs it again.\nFix: run the same command again`,
+          { cause: error },
+        );
+      } finally {
+        makeStatesPrivate(this.env);
+      }
+      // A caller without a signal would not learn of the interrupt, and start the next stack.
+      if (signal?.aborted && !options.signal) throw new Interrupted(`interrupted after Terraform finished ${stack}`);
+    });
   }
 
   private terraform(

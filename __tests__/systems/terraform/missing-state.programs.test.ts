@@ -1,0 +1,56 @@
+/** The real Terraform on a lost state, with and without gvfx. */
+import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
+import type { Environment } from "../../../environments/schema";
+import { Interrupted } from "../../../scripts/command/interrupt";
+import { run } from "../../../scripts/systems/run";
+import { Terraform } from "../../../scripts/systems/terraform/terraform";
+import { problem } from "../../command/problem";
+import { environment } from "../../jobs/worked-example";
+import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+
+describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack with a local state", () => {
+  const env: Environment = {
+    ...environment,
+    backend: { kind: "local", folder: "states" },
+    nomad: { ...environment.nomad, authorityFile: "ca.pem" },
+  };
+  const terraform = new Terraform(env);
+  const [home, stack, state] = [process.cwd(), terraform.folder("foundation"), "states/foundation.tfstate"];
+  let folder: TerraformFolder;
+  beforeEach(() => {
+    process.chdir((folder = new TerraformFolder()).path);
+    folder.write(`${stack}/cdk.tf.json`, {
+      terraform: { backend: { local: { path: `../../../${state}` } } },
+      resource: { terraform_data: { ca: {} } },
+    });
+  });
+  afterEach(() => {
+    process.chdir(home);
+    folder.remove();
+  });
+
+  test("is refused while its state is lost, works once it is restored, and can be destroyed twice", async () => {
+    await terraform.apply("foundation");
+    writeFileSync("ca.pem", "");
+    renameSync(state, "backup");
+    await expect(terraform.apply("foundation")).rejects.toThrow(problem("state-missing"));
+
+    setPlanRefusal(stack, findMissingState(env, "foundation"));
+    await run("terraform", ["validate"], { cwd: stack });
+    await expect(run("terraform", ["apply", "-auto-approve"], { cwd: stack })).rejects.toThrow(state);
+
+    renameSync("backup", state);
+    expect(await terraform.hasChanges("foundation")).toBe(false);
+    await terraform.destroy("foundation");
+    await terraform.destroy("foundation");
+  });
+
+  test("is not applied after an interrupt during its plan", async () => {
+    await terraform.plan("foundation", "plan");
+    await expect(terraform.applyPlan("foundation", "plan", { signal: AbortSignal.abort() })).rejects.toThrow(
+      Interrupted,
+    );
+    expect(existsSync(state)).toBe(false);
+  });
+});
