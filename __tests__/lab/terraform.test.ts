@@ -26,7 +26,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-test("an interrupt at the terminal does not stop the replacement of a resource; every other apply receives it", async () => {
+test("every apply has its own process group, which the terminal's signals do not reach", async () => {
   const terraform = new Terraform(loadEnvironment("lab"));
   await terraform.apply("lab");
   await terraform.apply("lab", { replace: ["nomad_job.one"] });
@@ -36,7 +36,7 @@ test("an interrupt at the terminal does not stop the replacement of a resource; 
     .map((line) => line.split(/\s+/))
     .filter(([what]) => what === "apply");
   expect(applied.map(([, pid, group, ...args]) => [pid === group, args.includes("-replace=nomad_job.one")])).toEqual([
-    [false, false],
+    [true, false],
     [true, true],
   ]);
 });

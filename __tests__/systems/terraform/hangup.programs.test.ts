@@ -57,7 +57,7 @@ describeUnless(
       return Object.fromEntries(state.resources.map(({ name, instances }) => [name, instances[0].status ?? "created"]));
     }
 
-    test.each(["plan", "apply"])("stops the provisioner, writes the state and releases the lock: %s", (mode) => {
+    test.each(["deploy", "lab up"])("stops the provisioner, writes the state and releases the lock: %s", (mode) => {
       expect(closeDuring(mode, "never")).toBe(130);
       expect(resources()).toEqual({ first: "created", slow: "tainted" });
       expect(existsSync(at("finished"))).toBe(false);
@@ -65,9 +65,9 @@ describeUnless(
       expect(statSync(at(STATES, "foundation.tfstate")).mode & 0o777).toBe(0o600);
     });
 
-    test("lets a targeted apply finish", () => {
-      expect(closeDuring("target", "closed")).toBe(0);
-      expect(resources()).toEqual({ first: "created", slow: "created" });
+    test("lets a rotation's apply finish", () => {
+      expect(closeDuring("rotate", "closed")).toBe(0);
+      expect(resources()).toEqual({ first: "created", slow: "created", last: "created" });
     });
 
     test("declines a prompt", () => {

@@ -125,10 +125,10 @@ export class Terraform {
   /** Deploys without a look at the plan, for commands that know what they change. */
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
-    // An interrupt waits until a targeted apply is done: a resource that is being replaced is gone in between.
+    // An interrupt waits until the apply is done: a resource that is being replaced is gone in between.
     await this.change(stack, [...APPLY, LOCK_WAIT, ...chosen(options)], {
       onLine: options.onLine,
-      finish: chosen(options).length > 0,
+      finish: true,
     });
   }
 

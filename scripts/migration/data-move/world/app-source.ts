@@ -10,6 +10,7 @@ import { parseJson } from "../../../command/json";
 import type { Environment } from "../../../../environments/schema";
 import type { Variables } from "../../../systems/credentials";
 import type { AppSource } from "../world";
+import { refuseExampleHost } from "../../../systems/example-hosts";
 
 type Pinned = Environment["dataMove"]["app"];
 
@@ -112,6 +113,7 @@ function ofRepository(
         () => false,
       );
     if (await has()) return;
+    refuseExampleHost(repository);
     // Not every server gives a commit by its id: then all of its branches.
     await git(["-C", cache, "fetch", "--quiet", "--depth", "1", repository, revision]).catch(() =>
       git(["-C", cache, "fetch", "--quiet", repository, "+refs/heads/*:refs/heads/*"]),
