@@ -145,6 +145,9 @@ describeWithBun("a move between two doubles of Convex", () => {
     const { backend } = legacyEnvironment(
       {
         LEGACY_ENV_CONVEX_URL: source.url,
+        // This move has no Postgres: everything is in Convex.
+        LEGACY_ENV_TIMESCALE_MARKET_DATA_ENABLED: "false",
+        LEGACY_ENV_TIMESCALE_RL_OPS_ENABLED: "false",
         LEGACY_ENV_PORT: `${apiPort}`,
         LEGACY_ENV_API_TOKEN: "the-token",
         LEGACY_ENV_BINGX_BASE_URL: `http://127.0.0.1:${exchangePort}`,
