@@ -24,6 +24,7 @@ import {
   onLegacy,
   setJobStopped,
 } from "./lab-fixture";
+import { awaitAlert, type ReceivedAlert } from "./received-alerts";
 import { expectOneWorkerDuring } from "./worker-ticks";
 
 const { traffic, workerOwner } = kvPaths(namespace);
@@ -97,6 +98,17 @@ async function killSwitch(to?: boolean): Promise<unknown> {
   return (await fetch(`${api}/agent/config`, { headers })).json();
 }
 
+/** Waits until halfway between two passes of the worker's monitor, a minute apart: the guardian cannot see a second worker in phase. */
+async function awaitMonitorMidpoint(): Promise<void> {
+  const headers = { authorization: `Bearer ${await apiToken()}` };
+  await eventually(150, async () => {
+    const response = await fetch("http://127.0.0.1:18787/data-sources/status", { headers });
+    const rows = (await response.json()) as { source_type: string; updated_at: string }[];
+    const ageMs = Date.now() - Date.parse(rows.find(({ source_type }) => source_type === "trades")!.updated_at);
+    expect(Math.abs(ageMs - 28_000)).toBeLessThan(5_000);
+  });
+}
+
 /** In its entries of the cutover's ledger that are about the worker. */
 async function guardianSaid(): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
@@ -159,11 +171,19 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(await lease()).toMatchObject({ exit: 0, owner: "nomad", verdict: "held" });
 
     // A legacy worker started by hand: both workers write into the one Convex now.
+    await awaitMonitorMidpoint();
+    const startedAt = new Date();
     await onLegacy(commands.startWorker);
     expect(await lease()).toMatchObject({ exit: 1, verdict: "two" });
     expect((await gvfx("status")).said).toMatch(/^TWO WORKERS RUN/);
-    await eventually(30, async () => expect(await killSwitch()).toMatchObject({ kill_switch: true }));
+    await awaitAlert(startedAt, 200, ({ summary }) => summary.startsWith("TWO WORKERS"));
+    expect(await killSwitch()).toMatchObject({ kill_switch: true });
     await onLegacy("scripts/stop-worker.sh");
+    // The guardian keeps the switch on until the evidence has left its window. Only an operator clears it.
+    const { window } = environment.cutover.rollback.duplicateIngestionRuns;
+    const isOver = ({ summary }: ReceivedAlert) => summary.startsWith("One worker runs again");
+    expect((await awaitAlert(new Date(), window.seconds + 120, isOver)).filter(isOver)).toHaveLength(1);
+    expect(await killSwitch()).toMatchObject({ kill_switch: true });
     await killSwitch(false);
 
     // Nor is it silent when none runs.
@@ -185,7 +205,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     );
     expect((await gvfx("cutover status")).said).toMatch(/NOW NO WORKER RUNS|Now one worker runs, legacy's/);
     expect((await gvfx("lease give nomad --legacy-worker-stopped")).said).toContain("cutover roll-back");
-  }, 1_200_000);
+  }, 2_100_000);
 
   test("the way back gives back: legacy is on its own Convex, which has what was kept", async () => {
     const { status, said } = await gvfx("cutover roll-back");

@@ -1,6 +1,6 @@
 /** After the loss of any part at its worst moment, all runs again by itself. One deploy makes a lost machine anew. */
 import { Duration } from "../../contracts/units";
-import { runCell } from "../../scripts/drill/recovery/cell";
+import { runCell, wasSilent } from "../../scripts/drill/recovery/cell";
 import { openRecovery } from "../../scripts/drill/recovery/lab";
 import { quickCells } from "../../scripts/drill/recovery/table";
 import { Engine } from "../../scripts/systems/docker";
@@ -31,6 +31,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
       const result = await runCell(cell, opened.scene);
       say(`${cell.fault.id}: all well ${result.wellAfterSeconds} s after its end`);
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
+      expect(wasSilent(result)).toBe(false);
       expect(result.wellAfterSeconds).toBeLessThanOrEqual(120);
     },
     CELL_TAKES.milliseconds,

@@ -1,0 +1,310 @@
+/**
+ * The platform's life through the real CLI: deploy, data move, cutover, outages, node loss, restore and rollback.
+ * Run it with `npm run test:lifecycle`. Waits are for recovery only: each safety assertion is made once, on a record.
+ */
+import { readFileSync, rmSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { kvPaths } from "../../contracts/kv";
+import { JOBS } from "../../contracts/services";
+import { overlapsOf } from "../../scripts/drill/analysis-intervals";
+import type { Stretch } from "../../scripts/drill/result";
+import type { CutoverStatus } from "../../scripts/migration/cutover/text";
+import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { until } from "../../scripts/procedure/until";
+import { run, type RunOptions } from "../../scripts/systems/run";
+import { describeUnless } from "../systems/terraform/terraform";
+import {
+  askConsul,
+  environment,
+  eventually,
+  GVFX_LAB,
+  LAB,
+  labMissing,
+  namespace,
+  onLegacy,
+  setJobStopped,
+} from "./lab-fixture";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
+import { loseDataNodeAndRecover, replaceDataNode } from "./runbook-data-node";
+import { enableLegacyTicks, WorkerTicks } from "./worker-ticks";
+
+const PAGE_WITHIN_S = 60;
+/** Longer than the limit, so that a late page is reported with its time. */
+const WAIT_FOR_PAGE_S = 90;
+const RECOVER_WITHIN_S = 180;
+/** Several rounds of the guardian, in which a repeated alert would arrive. */
+const QUIET_MS = 20_000;
+const DATA_NODE = environment.dataPlane.node;
+const KEYS = kvPaths(namespace);
+
+const began = Date.now();
+const secondsSince = (time: number): string => ((Date.now() - time) / 1_000).toFixed(0);
+const log = (line: string): void => void process.stderr.write(`[${secondsSince(began).padStart(4)} s] ${line}\n`);
+
+/** GVFX_ENV: the operator edits the environment after the node loss. */
+let selected = LAB;
+let failedStep: string | undefined;
+let recorder: WorkerTicks | undefined;
+const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
+
+/** A test that logs its duration. After a failed `step` it fails at once. */
+function check(title: string, minutes: number, body: () => Promise<void> | void): void {
+  test(
+    title,
+    async () => {
+      if (failedStep) throw new Error(`not reached: "${failedStep}" failed`);
+      const start = Date.now();
+      log(`== ${title}`);
+      try {
+        await body();
+        log(`== passed in ${secondsSince(start)} s: ${title}`);
+      } catch (error) {
+        log(`== FAILED after ${secondsSince(start)} s: ${title}\n${String(error)}`);
+        throw error;
+      }
+    },
+    minutes * 60_000,
+  );
+}
+
+/** A check that everything after it depends on. */
+function step(title: string, minutes: number, body: () => Promise<void>): void {
+  check(title, minutes, async () => {
+    // Set first, because a timeout throws nothing here.
+    failedStep = title;
+    await body();
+    failedStep = undefined;
+  });
+}
+
+const ended = new AbortController();
+const runCli = (command: string, options: RunOptions = {}) =>
+  run(process.execPath, ["scripts/gvfx.mjs", ...command.split(" ")], {
+    env: { ...GVFX_LAB, GVFX_ENV: selected },
+    signal: ended.signal,
+    ...options,
+  });
+
+/** Runs a command and logs its output. @throws RunFailed unless it exits with 0, or with a status in `accept` */
+async function gvfx(command: string, options: RunOptions = {}): Promise<string> {
+  log(`$ gvfx ${command}`);
+  const lines: string[] = [];
+  await runCli(command, {
+    ...options,
+    onLine: (line) => {
+      log(`  ${line}`);
+      lines.push(line);
+      options.onLine?.(line);
+    },
+  });
+  return lines.join("\n");
+}
+
+const readCutover = async () =>
+  JSON.parse((await runCli("cutover status --json", { accept: [0, 1] })).output) as CutoverStatus;
+const readKey = async (key: string) => (await askConsul(`/v1/kv/${key}?raw`)).text;
+const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
+const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
+
+async function listLegacyProcesses(): Promise<string[]> {
+  const names = ["api", "frontend", "worker"];
+  const { output } = await onLegacy(...names.map((name) => `scripts/one-process.sh status ${name}`));
+  return names.filter((name) => output.includes(`${name} running`));
+}
+
+async function expectNoClaim(): Promise<void> {
+  const { status, text } = await askConsul(`/v1/kv/${KEYS.claims}?raw`);
+  expect({ status, text }).toEqual({ status: 404, text: "" });
+}
+
+const sideOf = ({ node }: Stretch) => (node === "legacy" ? "legacy" : "nomad");
+
+/** Waits for new ticks. They must be of one worker on that side, and no two workers may have overlapped so far. */
+async function expectOneWorker(side: "legacy" | "nomad", down?: string): Promise<void> {
+  await ticks().read(down);
+  const since = ticks().clock.now();
+  const stretches = await until(
+    () => ticks().read(down),
+    (all) => all.some(({ to }) => to > since + 1_000),
+    { ms: RECOVER_WITHIN_S * 1_000, everyMs: 2_000 },
+  );
+  expect(overlapsOf(stretches)).toEqual([]);
+  const workers = new Map(stretches.filter(({ to }) => to > since).map((it) => [it.instance, sideOf(it)]));
+  expect([...workers.values()]).toEqual([side]);
+}
+
+const isNoWorkerPage = ({ kind, severity, summary }: ReceivedAlert) =>
+  kind === "one-worker" && severity === "critical" && summary.includes("NO WORKER RUNS");
+const isPageFor =
+  (cause: string) =>
+  ({ kind, severity, causes = "" }: ReceivedAlert) =>
+    kind === "outage" && severity === "critical" && causes.split(" ").includes(cause);
+const isResolution = ({ kind, severity }: ReceivedAlert) =>
+  ["outage", "one-worker"].includes(kind) && severity === "info";
+
+/** Logs the alerts since a fault, and asserts that a matching one arrived in time. @returns that one */
+async function expectPage(faultAt: Date, matches: (alert: ReceivedAlert) => boolean): Promise<ReceivedAlert> {
+  const alerts = await readAlerts(faultAt);
+  for (const { afterSeconds, kind, severity, causes = "", summary } of alerts)
+    log(`  alert after ${afterSeconds.toFixed(1)} s: ${severity} ${kind} [${causes}] ${summary}`);
+  const page = alerts.find(matches);
+  expect(page?.afterSeconds ?? Infinity).toBeLessThanOrEqual(PAGE_WITHIN_S);
+  return page!;
+}
+
+/** The gvfx commands in the runbook's code blocks, each once, without the alternative that gives up the data. */
+function readRollbackCommands(): string[] {
+  const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
+  const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
+  return [...new Set(commands)].filter((command) => !command.includes("--data"));
+}
+
+describeUnless(labMissing(), "lifecycle", () => {
+  let workerStoppedAt: Date;
+  let consulStoppedAt: Date;
+  let consulStartedAt: Date;
+  let nodeKilledAt: Date;
+
+  afterAll(async () => {
+    ended.abort();
+    await recorder?.close();
+  });
+
+  step("deploy: legacy runs the worker, and Nomad's stands by", 20, async () => {
+    // The journal of an earlier lab.
+    rmSync(movesFolder(environment.name), { recursive: true, force: true });
+    await gvfx("lab up --owner legacy");
+    await enableLegacyTicks();
+    await awaitHealthy();
+    await expectOneWorker("legacy");
+    expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
+  });
+
+  check("alerts test delivers an alert", 3, async () => {
+    const since = new Date();
+    await gvfx("alerts test");
+    expect((await readAlerts(since)).filter(({ kind }) => kind === "test")).toHaveLength(1);
+  });
+
+  check("restore --undo with nothing to undo leaves no claim", 2, async () => {
+    expect(await gvfx("data restore --undo --confirm lab", { accept: [1, 2] })).toContain(
+      "no data from before a restore",
+    );
+    await expectNoClaim();
+  });
+
+  step("data move: required before the cutover, and leaves one legacy worker", 12, async () => {
+    expect(await gvfx("cutover plan", { accept: [1] })).toContain("data-move");
+    await gvfx("data move");
+    expect(await readKey(`${KEYS.evidence}/data-move`)).toBe("pass");
+    await expectNoClaim();
+    await expectOneWorker("legacy");
+    // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
+    await runCli("data backfill --gold --fresh", { accept: [0, 1] });
+    await runCli("data coverage --gold --wait 4m");
+  });
+
+  step("cutover: a worker stopped at the start of the watch fails it, and legacy is not retired", 10, async () => {
+    let stopping: Promise<unknown> | undefined;
+    await gvfx("cutover run", {
+      accept: [1, 3],
+      onLine: (line) => {
+        if (stopping || !line.match(/^\d+\/\d+ nothing calls for a roll-back/)) return;
+        workerStoppedAt = new Date();
+        stopping = setJobStopped(JOBS.worker, true).then(() => "stopped", String);
+      },
+    });
+    expect((await stopping) ?? "the watch was not reached").toBe("stopped");
+    const { state, stop, steps } = await readCutover();
+    expect([state, stop?.step]).toEqual(["stopped", "watch"]);
+    expect(steps).toContainEqual(expect.objectContaining({ step: "retire-legacy", state: "open" }));
+    expect(await readKey(`${KEYS.evidence}/watch`)).not.toBe("pass");
+    expect(await listLegacyProcesses()).toEqual(["api", "frontend"]);
+  });
+
+  check("the stopped worker pages within 60 s", 2, async () => {
+    await awaitAlert(workerStoppedAt, WAIT_FOR_PAGE_S, isNoWorkerPage);
+    await expectPage(workerStoppedAt, isNoWorkerPage);
+  });
+
+  step("cutover: resumes once the worker runs, and retires legacy", 12, async () => {
+    const since = new Date();
+    await setJobStopped(JOBS.worker, false);
+    await expectOneWorker("nomad");
+    await awaitAlert(since, RECOVER_WITHIN_S, isResolution);
+    await gvfx("cutover run");
+    expect((await readCutover()).state).toBe("done");
+    expect(await readSwitches()).toEqual(["nomad", "nomad", "open"]);
+    expect(await listLegacyProcesses()).toEqual([]);
+    await expectNoClaim();
+    await expectOneWorker("nomad");
+  });
+
+  step("Consul outage: the worker returns without an operator", 10, async () => {
+    consulStoppedAt = new Date();
+    try {
+      await gvfx("lab break stop consul");
+      await awaitAlert(consulStoppedAt, WAIT_FOR_PAGE_S, isPageFor("consul"));
+    } finally {
+      consulStartedAt = new Date();
+      await gvfx("lab heal");
+    }
+    await expectOneWorker("nomad");
+    await awaitHealthy();
+  });
+
+  check("the Consul outage pages within 60 s, names Consul, and resolves once", 5, async () => {
+    await awaitAlert(consulStartedAt, RECOVER_WITHIN_S, isResolution);
+    await pause(QUIET_MS);
+    expect((await expectPage(consulStoppedAt, isPageFor("consul"))).summary).toContain("Consul");
+    const alerts = await readAlerts(consulStoppedAt);
+    expect(alerts.filter(isResolution)).toMatchObject([{ kind: "outage" }]);
+    expect(alerts.findLast(({ kind }) => kind === "outage")?.severity).toBe("info");
+    // Not while Consul was still down.
+    expect((await readAlerts(consulStartedAt)).filter(isResolution)).toHaveLength(1);
+  });
+
+  step("node loss and restore: the data node's runbook finishes", 15, async () => {
+    await expectOneWorker("nomad");
+    const recovered = await loseDataNodeAndRecover({
+      afterKill: async (killedAt) => {
+        nodeKilledAt = killedAt;
+        await awaitAlert(killedAt, WAIT_FOR_PAGE_S, isPageFor(`node:${DATA_NODE}`));
+      },
+    });
+    selected = recovered.environment;
+    await expectOneWorker("nomad", DATA_NODE);
+  });
+
+  check("the killed data node pages within 60 s, and is named", 1, async () => {
+    expect((await expectPage(nodeKilledAt, isPageFor(`node:${DATA_NODE}`))).summary).toContain(DATA_NODE);
+  });
+
+  // The rollback checks the gateway and the processes of every node.
+  step("the lost node is replaced", 12, async () => {
+    selected = (await replaceDataNode()).environment;
+    await expectOneWorker("nomad");
+  });
+
+  step("rollback: the runbook's commands return worker and traffic to legacy", 8, async () => {
+    const commands = readRollbackCommands();
+    expect(commands[0]).toBe("cutover roll-back");
+    for (const command of commands) await gvfx(command);
+    expect((await readCutover()).state).toBe("back");
+    expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
+    expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);
+    await expectNoClaim();
+    await expectOneWorker("legacy");
+  });
+
+  check("two workers ran for 0 ms, and every handover is in the ticks", 1, async () => {
+    const stretches = await ticks().read();
+    const workers = new Set(stretches.map(({ instance }) => instance)).size;
+    log(`  ${stretches.reduce((sum, it) => sum + it.ticks, 0)} ticks of ${workers} workers`);
+    expect(overlapsOf(stretches)).toEqual([]);
+    const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
+    expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
+    // A new one after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the rollback.
+    expect(workers).toBeGreaterThanOrEqual(7);
+  });
+});

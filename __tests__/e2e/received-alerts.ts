@@ -1,0 +1,40 @@
+/** What the lab's double of the alert destination received. */
+import { setTimeout as pause } from "node:timers/promises";
+import { request } from "../../scripts/systems/http";
+
+const DESTINATION = "http://127.0.0.1:18081";
+
+export interface ReceivedAlert {
+  /** Seconds from `since` until it arrived, by the destination's timestamp. */
+  readonly afterSeconds: number;
+  readonly kind: string;
+  readonly severity: string;
+  readonly summary: string;
+  /** Space-separated ids. */
+  readonly causes?: string;
+  readonly symptoms?: string;
+}
+
+/** Oldest first. */
+export async function readAlerts(since: Date): Promise<ReceivedAlert[]> {
+  const { alerts } = JSON.parse((await request(`${DESTINATION}/lab/alerts`)).text) as {
+    alerts: { at: string; body: Omit<ReceivedAlert, "afterSeconds"> }[];
+  };
+  return alerts
+    .map(({ at, body }) => ({ ...body, afterSeconds: (Date.parse(at) - since.getTime()) / 1_000 }))
+    .filter(({ afterSeconds }) => afterSeconds >= 0);
+}
+
+/** Waits for a matching alert until `seconds` after `since`. Asserts nothing. @returns all alerts since then */
+export async function awaitAlert(
+  since: Date,
+  seconds: number,
+  matches: (alert: ReceivedAlert) => boolean,
+): Promise<ReceivedAlert[]> {
+  for (;;) {
+    const expired = Date.now() > since.getTime() + seconds * 1_000;
+    const alerts = await readAlerts(since);
+    if (expired || alerts.some(matches)) return alerts;
+    await pause(1_000);
+  }
+}
