@@ -5,10 +5,13 @@ on:
 permissions: { contents: read }
 jobs:
   ci:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    runs-on: ${{ vars.GVFX_TEST_RUNNER || 'ubuntu-24.04' }}
+    # 45 for .ci/run, and 15 to download programs and build images.
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: ./.github/actions/set-up
-      - run: bash .ci/run
+      - uses: ./.github/actions/test-programs
+      # As root: the containment tests create PID namespaces.
+      - run: sudo env "PATH=$PATH" GVFX_REQUIRE_LAB=1 bash .ci/run

@@ -5,7 +5,7 @@ on:
     inputs:
       stack: { type: string, required: true }
     # Of the environments deploy-plan and production. Not required: GitHub asks the caller for those, who has none.
-    secrets: { HCP_PLAN_TOKEN: {}, HCP_APPLY_TOKEN: {}, PLAN_KEY: {} }
+    secrets: { HCP_PLAN_TOKEN: {}, HCP_APPLY_TOKEN: {}, PLAN_KEY: {}, CONSUL_HTTP_TOKEN: {} }
 permissions: {}
 env:
   GVFX_ENV: production
@@ -64,8 +64,12 @@ jobs:
         with: { name: "saved-plan-${{ inputs.stack }}" }
       - run: |
           gpg --batch --quiet --decrypt --pinentry-mode loopback --passphrase-fd 0 --output plan.tfplan "$STACK.tfplan.gpg" <<<"$PLAN_KEY"
-          npm run --silent gvfx -- deploy "$STACK" --plan plan.tfplan
+          # Without a Consul token the claims cannot be read, and the reviewer's approval is the confirmation.
+          confirm=()
+          [ -n "$CONSUL_HTTP_TOKEN" ] || confirm=(--yes)
+          npm run --silent gvfx -- deploy "$STACK" --plan plan.tfplan "${confirm[@]}"
         env:
+          CONSUL_HTTP_TOKEN: ${{ secrets.CONSUL_HTTP_TOKEN }}
           PLAN_KEY: ${{ secrets.PLAN_KEY }}
           TFE_TOKEN: ${{ secrets.HCP_APPLY_TOKEN }}
       - if: always()

@@ -26,6 +26,7 @@ jobs:
     secrets: &secrets
       HCP_PLAN_TOKEN: ${{ secrets.HCP_PLAN_TOKEN }}
       HCP_APPLY_TOKEN: ${{ secrets.HCP_APPLY_TOKEN }}
+      CONSUL_HTTP_TOKEN: ${{ secrets.CONSUL_HTTP_TOKEN }}
       PLAN_KEY: ${{ secrets.PLAN_KEY }}
 
   # Planned when what it depends on is deployed. One that failed or was refused holds up the next.

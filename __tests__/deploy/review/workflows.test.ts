@@ -35,10 +35,10 @@ const files = readdirSync(ROOT, { recursive: true, encoding: "utf8" }).filter((f
   /^(workflows|actions)\/.*\.yml$/.test(file),
 );
 const read = <T>(file: string): T => parse(readFileSync(join(ROOT, file), "utf8")) as T;
-const [ci, deploy, deployStack, diff] = ["ci", "deploy", "deploy-stack", "diff"].map((name) =>
+const [ci, deploy, deployStack, diff, scheduled] = ["ci", "deploy", "deploy-stack", "diff", "scheduled"].map((name) =>
   read<Workflow>(`workflows/${name}.yml`),
 );
-const workflows = { ci, deploy, "deploy-stack": deployStack, diff };
+const workflows = { ci, deploy, "deploy-stack": deployStack, diff, scheduled };
 const jobs = Object.entries(workflows).flatMap(([file, { jobs: own }]) =>
   Object.entries(own).map(([name, job]) => ({ of: `${file} ${name}`, job })),
 );
@@ -63,6 +63,7 @@ test("who has which secret, by which environment, and who may write what", () =>
   const nothing = { environment: undefined, secrets: [], more: [] };
   expect(Object.fromEntries(jobs.map(({ of, job }) => [of, may(job)]))).toEqual({
     "ci ci": nothing,
+    "scheduled tests": nothing,
     "diff touched": nothing,
     "diff plan": {
       environment: "review",
@@ -73,7 +74,11 @@ test("who has which secret, by which environment, and who may write what", () =>
     "diff comment": { ...nothing, more: ["pull-requests"] },
     "diff comment-protected": { ...nothing, more: ["pull-requests"] },
     "deploy-stack plan": { environment: "deploy-plan", secrets: ["HCP_PLAN_TOKEN", "PLAN_KEY"], more: [] },
-    "deploy-stack apply": { environment: "production", secrets: ["HCP_APPLY_TOKEN", "PLAN_KEY"], more: [] },
+    "deploy-stack apply": {
+      environment: "production",
+      secrets: ["CONSUL_HTTP_TOKEN", "HCP_APPLY_TOKEN", "PLAN_KEY"],
+      more: [],
+    },
     ...Object.fromEntries(STACK_IDS.map((stack) => [`deploy ${stack}`, nothing])),
   });
   for (const { permissions } of Object.values(workflows))
@@ -123,7 +128,7 @@ test("what is applied is the plan that was told; it leaves its machine encrypted
   );
   expect(planned).toMatch(/gvfx -- diff "\$STACK" --save plans --comment words\.md[\s\S]*GITHUB_STEP_SUMMARY/);
   expect(deployStack.jobs.apply.if).toBe("needs.plan.outputs.status == '2'");
-  expect(applied).toMatch(/gvfx -- deploy "\$STACK" --plan plan\.tfplan$/m);
+  expect(applied).toMatch(/gvfx -- deploy "\$STACK" --plan plan\.tfplan "\$\{confirm\[@\]\}"$/m);
   // The others are `gvfx diff --json`, in which no value that is secret is told.
   expect(
     uploads()

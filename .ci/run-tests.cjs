@@ -1,0 +1,73 @@
+"use strict";
+/**
+ * Runs sets of test-sets.cjs, and reports what did not run.
+ * `node .ci/run-tests.cjs [--list] [SET...]`; the default is the sets of every commit.
+ */
+const { execFileSync, spawnSync } = require("node:child_process");
+const { existsSync, mkdtempSync, readFileSync } = require("node:fs");
+const { tmpdir } = require("node:os");
+const { join, relative } = require("node:path");
+const { parseArgs } = require("node:util");
+const { commit, scheduled } = require("./test-sets.cjs");
+
+const ROOT = join(__dirname, "..");
+const SETS = { ...commit, ...scheduled };
+/** All files of each npm script. @type {Record<string, string[]>} */
+const listed = {};
+
+/** @param {string} name @returns {string[]} the set's files, relative to the repository */
+function listFiles(name) {
+  const { script, only = [""], except = [] } = SETS[name];
+  listed[script] ??= JSON.parse(
+    execFileSync("npm", ["run", "--silent", script, "--", "--listTests", "--json"], { cwd: ROOT, encoding: "utf8" }),
+  ).map((file) => relative(ROOT, file));
+  const matches = (file, prefixes) => prefixes.some((prefix) => file.startsWith(`__tests__/${prefix}`));
+  return listed[script].filter((file) => matches(file, only) && !matches(file, except)).sort();
+}
+
+/** @param {string} name @param {string} output file for Jest's report @returns {{ ok: boolean, lines: string[] }} */
+function runSet(name, output) {
+  const files = listFiles(name);
+  if (files.length === 0) return { ok: false, lines: [`${name}: FAILED, it selects no file`] };
+  console.log(`\n== tests: ${name}`);
+  const began = Date.now();
+  const args = ["--ci", "--json", "--outputFile", output, "--runTestsByPath", ...files];
+  const { status } = spawnSync("npm", ["run", "--silent", SETS[name].script, "--", ...args], {
+    cwd: ROOT,
+    stdio: "inherit",
+    env: { ...(name in scheduled && { GVFX_E2E: "all" }), ...process.env },
+  });
+  if (!existsSync(output)) return { ok: false, lines: [`${name}: FAILED before it could report`] };
+
+  const { testResults, numPassedTests, numFailedTests } = JSON.parse(readFileSync(output, "utf8"));
+  const skipped = testResults
+    .flatMap((file) => file.assertionResults)
+    .filter((test) => !["passed", "failed"].includes(test.status));
+  const complete = skipped.length === 0 && numPassedTests > 0;
+  const required = name in scheduled || (name === "lifecycle" && Boolean(process.env.GVFX_REQUIRE_LAB));
+  const ok = status === 0 && (complete || !required);
+  const verdict = !ok ? "FAILED" : numPassedTests > 0 ? "ok" : "NOT RUN";
+  const seconds = Math.round((Date.now() - began) / 1_000);
+  const lines = [
+    `${name}: ${verdict}, ${numPassedTests} passed, ${numFailedTests} failed, ${skipped.length} skipped, ${seconds} s`,
+    ...skipped.map((test) => `  skipped: ${test.fullName}`),
+  ];
+  if (name === "lifecycle" && skipped.length > 0)
+    lines.push("THE LAB DID NOT RUN: deploy, data move, cutover, node loss, restore and rollback were not tested.");
+  return { ok, lines };
+}
+
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: "boolean" } } });
+const names = positionals.length > 0 ? positionals : Object.keys(commit);
+const unknown = names.filter((name) => !Object.hasOwn(SETS, name));
+if (unknown.length > 0) {
+  console.error(`Unknown test set: ${unknown.join(", ")}.\nFix: choose from ${Object.keys(SETS).join(", ")}`);
+  process.exitCode = 2;
+} else if (values.list) {
+  console.log(JSON.stringify(Object.fromEntries(names.map((name) => [name, listFiles(name)])), null, 2));
+} else {
+  const reports = mkdtempSync(join(tmpdir(), "gvfx-reports-"));
+  const results = names.map((name) => runSet(name, join(reports, `${name}.json`)));
+  console.log([`\n== summary (reports in ${reports})`, ...results.flatMap(({ lines }) => lines)].join("\n"));
+  process.exitCode = results.every(({ ok }) => ok) ? 0 : 1;
+}

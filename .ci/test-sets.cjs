@@ -1,0 +1,44 @@
+"use strict";
+/** Which test files run where. The selection is fixed: it does not depend on the clock or on the machine's speed. */
+
+/** Program tests that are too slow for every commit, or that test the lab's doubles and rendered pages. */
+const SCHEDULED_PROGRAMS = [
+  "data/backfill/",
+  "data/backup/restic.",
+  "data/backup/s3.",
+  "data/convex/",
+  "deploy/images/reproducible.",
+  "deploy/preview/",
+  "drill/report.",
+  "lab/",
+  // The lifecycle test moves data on every commit.
+  "migration/data-move/rehearsal.",
+];
+/** Needs a checkout of the app. */
+const APP_PROGRAMS = ["lab/convex/app-functions."];
+
+const labSet = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`) });
+
+/** `script` is an npm script. `only` and `except` are path prefixes below __tests__. Each lab set gets a new lab. */
+module.exports = {
+  /** Run by .ci/run. */
+  commit: {
+    quick: { script: "test" },
+    "core-programs": { script: "test:programs", except: SCHEDULED_PROGRAMS },
+    lifecycle: { script: "test:lifecycle" },
+  },
+  /** Run by .github/workflows/scheduled.yml, one job each. A skipped test fails the set. */
+  scheduled: {
+    programs: { script: "test:programs", except: APP_PROGRAMS },
+    platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
+    faults: labSet("egress", "failures", "singleton"),
+    recovery: labSet("recovery"),
+    data: labSet("backfill", "backup", "move", "pairs"),
+    cutover: labSet("procedure"),
+    rollout: labSet("rollout", "upgrade"),
+    rotation: labSet("rotation"),
+    runbooks: labSet("runbooks"),
+    "app-functions": { script: "test:programs", only: APP_PROGRAMS },
+    "app-images": labSet("real-app"),
+  },
+};

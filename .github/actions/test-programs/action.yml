@@ -1,0 +1,27 @@
+name: test programs
+description: The real programs that the tests drive, from their official images and Ubuntu's packages
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: |
+        sudo apt-get update --quiet
+        sudo apt-get install --quiet --yes --no-install-recommends haproxy postgresql tini
+        copy() { sudo bash .ci/copy-from-image.sh "$1" "$2" /usr/local/bin; }
+        copy hashicorp/nomad:2.0.5 /bin/nomad
+        copy hashicorp/consul:1.21.4 /bin/consul
+        copy oven/bun:1-debian /usr/local/bin/bun
+        copy restic/restic:0.18.1 /usr/bin/restic
+        copy prom/prometheus:v3.14.0 /bin/promtool
+        for image in debian:bookworm-slim postgres:17-bookworm pgsty/silo:RELEASE.2026-10-26T00-00-00Z; do
+          docker pull --quiet "$image"
+        done
+    # The containment tests run a worker from the checkout as "nobody", in a user namespace.
+    - shell: bash
+      run: |
+        sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
+        chmod o+x "$HOME"
+    # The cutover's preflight requires 40 GiB of free disk space.
+    - if: runner.environment == 'github-hosted'
+      shell: bash
+      run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /opt/hostedtoolcache/CodeQL

@@ -1,0 +1,31 @@
+# The tests that do not fit into .ci/run, on the official images. A skipped test fails its job. Sets: .ci/test-sets.cjs.
+name: scheduled
+on:
+  schedule: [{ cron: "17 2 * * 1" }]
+  workflow_dispatch:
+permissions: { contents: read }
+concurrency: { group: scheduled }
+jobs:
+  tests:
+    runs-on: ${{ vars.GVFX_TEST_RUNNER || 'ubuntu-24.04' }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        set: [programs, platform, faults, recovery, data, cutover, rollout, rotation, runbooks, app-functions, app-images]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/set-up
+      - uses: ./.github/actions/test-programs
+      - if: matrix.set == 'programs'
+        run: node scripts/lab/images.mjs
+      - if: startsWith(matrix.set, 'app-')
+        run: git clone --depth 1 -- "${GVFX_APP_REPOSITORY:?set this repository variable to the clone URL of the app}" "$RUNNER_TEMP/app"
+        env:
+          GVFX_APP_REPOSITORY: ${{ vars.GVFX_APP_REPOSITORY }}
+      # As root: the containment tests create PID namespaces.
+      - run: sudo env "PATH=$PATH" CI=true CHECKPOINT_DISABLE=1 ${APP:+"GVFX_APP_SOURCE=$APP"} node .ci/run-tests.cjs "$SET"
+        env:
+          SET: ${{ matrix.set }}
+          APP: ${{ startsWith(matrix.set, 'app-') && format('{0}/app', runner.temp) || '' }}

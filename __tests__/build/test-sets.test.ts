@@ -1,0 +1,94 @@
+/** Green CI means that the tests ran: every file is in a set, and skips fail or are reported. */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parse } from "yaml";
+
+const ROOT = join(__dirname, "../..");
+const read = (file: string) => readFileSync(join(ROOT, file), "utf8");
+const sources = readdirSync(join(ROOT, "__tests__"), { recursive: true, encoding: "utf8" })
+  .filter((file) => /\.(ts|[cm]?js)$/.test(file))
+  .map((file) => `__tests__/${file}`);
+
+const runSets = (args: readonly string[], env = process.env) =>
+  spawnSync(process.execPath, [".ci/run-tests.cjs", ...args], { cwd: ROOT, encoding: "utf8", env });
+const listSets = (...names: string[]) =>
+  Object.values(JSON.parse(runSets(["--list", ...names]).stdout) as Record<string, string[]>);
+
+test("every test file is in a set that CI runs, and the safety tests run on every commit", () => {
+  const workflow = parse(read(".github/workflows/scheduled.yml")) as {
+    jobs: { tests: { strategy: { matrix: { set: string[] } } } };
+  };
+  const commit = listSets();
+  const all = [...commit, ...listSets(...workflow.jobs.tests.strategy.matrix.set)];
+  const tests = sources.filter((file) => file.includes(".test."));
+  expect(all).not.toContainEqual([]);
+  expect([...new Set(all.flat())].sort()).toEqual(tests.sort());
+  const safety = tests.filter((file) =>
+    /^__tests__\/(lease|guardian|migration\/cutover|data\/restore|e2e\/lifecycle)/.test(file),
+  );
+  expect(commit.flat()).toEqual(expect.arrayContaining([...safety, "__tests__/e2e/lifecycle.e2e.test.ts"]));
+});
+
+test("no test is retried", () => {
+  expect(sources.filter((file) => /\.retryTimes\(/.test(read(file)))).toEqual([]);
+});
+
+describe("with doubles of the programs on PATH", () => {
+  let folder: string;
+  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-sets-"))));
+  afterEach(() => rmSync(folder, { recursive: true }));
+  const writeDouble = (name: string, script: string) =>
+    writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const run = (set: string, variables = {}) =>
+    runSets([set], { PATH: `${folder}:${process.env.PATH}`, TMPDIR: folder, ...variables });
+
+  test.each([
+    ["programs", ["passed"], 0],
+    ["programs", ["passed", "pending"], 1],
+    ["programs", ["passed", "todo"], 1],
+    ["programs", [], 1],
+    ["core-programs", ["passed", "pending"], 0],
+    ["core-programs", ["passed", "failed"], 1],
+  ])("the set %s with the results %j exits with %i", (set, results: string[], status) => {
+    const count = (result: string) => results.filter((it) => it === result).length;
+    const report = {
+      numPassedTests: count("passed"),
+      numFailedTests: count("failed"),
+      testResults: [{ assertionResults: results.map((result) => ({ status: result, fullName: result })) }],
+    };
+    writeDouble(
+      "npm",
+      `case "$*" in *--listTests*) echo '["__tests__/a.programs.test.ts"]'; exit;; esac
+      while [ "$1" != --outputFile ]; do shift; done
+      echo '${JSON.stringify(report)}' >"$2"; exit ${count("failed")}`,
+    );
+    expect(run(set)).toMatchObject({ status, stdout: expect.stringContaining(`${count("passed")} passed`) });
+  });
+
+  test.each([
+    [{}, 0],
+    [{ GVFX_REQUIRE_LAB: "1" }, 1],
+  ])(
+    "without a Docker engine the summary says that the lab did not run; with %j it exits with %i",
+    (variables, status) => {
+      writeDouble("terraform", "exit 0");
+      writeDouble("docker", "exit 1");
+      expect(run("lifecycle", variables)).toMatchObject({
+        status,
+        stdout: expect.stringMatching(/no Docker engine answers[^]*THE LAB DID NOT RUN/),
+      });
+    },
+  );
+
+  test("a leftover lab fails the run, and is not touched", () => {
+    writeDouble("terraform", "exit 0");
+    writeDouble(
+      "docker",
+      `echo "$1" >>"${folder}/calls"; case "$1" in info) ;; ps) echo 0123abcd ;; *) exit 1 ;; esac`,
+    );
+    expect(run("lifecycle")).toMatchObject({ status: 1, stderr: expect.stringContaining("A lab already exists") });
+    expect(readFileSync(join(folder, "calls"), "utf8")).toBe("info\nps\n");
+  });
+});
