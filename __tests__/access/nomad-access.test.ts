@@ -143,6 +143,7 @@ describe("holders", () => {
     ]);
     expect(variables(granted)).toEqual({
       "gvfx/cutover/guardian/*": ["read", "write"],
+      "gvfx/guardian/incidents": ["read", "write"],
       "gvfx/backup/status": ["read"],
     });
     expect(only(granted, "node").fields).toEqual({ policy: "read" });

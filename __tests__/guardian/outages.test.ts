@@ -85,7 +85,7 @@ test.each([
   ["data-sources/status", "", "data"],
   ["kill-switch", "", "kill-switch"],
   ["consul worker api service:postgres", "consul", "worker"],
-  ["node:server-1 service:postgres service:convex exchange", "node:server-1", ""],
+  ["node:server-1 service:postgres service:convex exchange", "node:server-1 service:postgres service:convex", ""],
   ["vault worker", "vault", "worker"],
   ["nomad", "nomad", ""],
   ...SETTINGS.endpoints.map(({ id, gateway }) => (gateway ? [id, "", id] : [id, id, ""])),
@@ -93,7 +93,7 @@ test.each([
   down = new Set(faults.split(" "));
   await advance(40);
   expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
-  expect(outages.reading()).toContain(causes || symptoms);
+  expect(outages.reading().join(" ")).toBe(`${causes} ${symptoms}`.trim());
   await advance(32);
   down.clear();
   await advance(20);

@@ -34,7 +34,7 @@ const EDITS: readonly (readonly [string, Record<string, unknown>, readonly Stack
   ["the heartbeat", { "nomad.minHeartbeatTtl": "6s" }, ["foundation"]],
   ["the lock-delay of the lease", { "lease.lockDelay": "14s" }, ["app"]],
   ["a certificate's life", { "nomad.certificateValidity": "180d" }, ["foundation"]],
-  ["the legacy API's port", { "legacy.ports.api": 18_787 }, ["foundation", "app"]],
+  ["the legacy API's port", { "legacy.ports.api": 18_787 }, ["foundation", "app", "cutover"]],
   ["the data node", { "dataPlane.node": "server-2" }, ["foundation", "data-plane", "app"]],
   ["the Nomad namespace", { "nomad.namespace": "gvfx-two" }, ["foundation", "data-plane", "app", "cutover"]],
 ];

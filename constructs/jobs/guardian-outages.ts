@@ -17,7 +17,6 @@ const RESOLVE_AFTER = Duration.seconds(10);
 const MAX_SILENCE = Duration.seconds(35);
 
 export function outageSettings(env: Environment): OutageSettings {
-  const { node } = env.dataPlane;
   const { BINGX_WS_ENABLED = "true", BINGX_WS_FLUSH_INTERVAL_MS = "1000" } = env.tuning.worker;
   const streams = /^(1|true|yes|on)$/i.test(BINGX_WS_ENABLED);
   const host = (service: "postgres" | "objectstore"): string =>
@@ -27,18 +26,17 @@ export function outageSettings(env: Environment): OutageSettings {
     endpoints: [
       ...env.nodes.map(({ name, tailnetAddress }) => ({
         id: `node:${name}`,
-        title: `${name === node ? "The data node" : "Node"} ${name}`,
+        title: `Node ${name}`,
         url: `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}/v1/agent/health?type=client`,
       })),
       { id: "vault", title: "Vault", url: new URL("/v1/sys/health", env.vault.address).href },
-      { id: "service:postgres", title: "Postgres", node, url: `postgres://${host("postgres")}` },
+      { id: "service:postgres", title: "Postgres", url: `postgres://${host("postgres")}` },
       {
         id: "service:objectstore",
         title: "The object store",
-        node,
         url: `http://${host("objectstore")}/minio/health/live`,
       },
-      { id: "service:convex", title: "Convex", node, url: `${serviceUrl(env, "convex")}/version` },
+      { id: "service:convex", title: "Convex", url: `${serviceUrl(env, "convex")}/version` },
       { id: "api", title: "The API", gateway: true, url: `${serviceUrl(env, "api")}/health` },
       { id: "frontend", title: "The frontend", gateway: true, url: `${serviceUrl(env, "frontend")}/` },
       { id: "rl-service", title: "The RL service", gateway: true, url: `${serviceUrl(env, "rl-service")}/health` },

@@ -17,15 +17,14 @@ export function listFindings(seen, { endpoints, maxSilenceMs = Infinity }, expec
   const { errors, owner } = seen;
   /** @type {Finding[]} */
   const findings = [];
-  const has = (/** @type {string} */ id) => findings.some((finding) => finding.id === id);
   if (errors.consul) findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
   if (errors.nomad) findings.push({ id: "nomad", cause: true, text: `Nomad has no quorum or is unreachable, so nothing fails over (${errors.nomad})` });
-  for (const { id, title, node, gateway } of endpoints) {
+  for (const { id, title, gateway } of endpoints) {
     const confirmed = !errors.nomad && seen.nodesDown.some((name) => id === `node:${name}`);
     if (!(errors[id] || confirmed) || (gateway && seen.traffic !== "nomad")) continue;
     // Services are found by Consul's DNS.
-    const isService = Boolean(node || gateway);
-    const explained = isService && (has("consul") || has(`node:${node}`));
+    const isService = gateway || id.startsWith("service:");
+    const explained = isService && Boolean(errors.consul);
     findings.push({ id, cause: !gateway, plannable: isService, confirmed, explained, text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})` });
   }
   if (expected.lease && errors.consul) findings.push({ id: "worker", plannable: true, text: "The worker stops when it cannot renew its lease" });

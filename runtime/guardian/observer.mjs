@@ -10,7 +10,6 @@ import { provesFreshness } from "./runs.mjs";
  * @property {string} id of its finding: "node:server-1", "service:postgres", "vault", "api"
  * @property {string} title
  * @property {string} url
- * @property {string} [node] the only node that can run it
  * @property {boolean} [gateway] users reach it through the gateway
  */
 /**

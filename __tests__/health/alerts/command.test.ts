@@ -2,6 +2,7 @@
 import { Command } from "commander";
 import { alertsCommand } from "../../../scripts/health/alerts/command";
 import { parsed } from "../../command/parsed";
+import { expectTranscript } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 
 const GUARDIAN = {
@@ -23,7 +24,7 @@ test.each([
   ["heartbeat withheld", reply({ heartbeatError: "withheld: consul cannot be read" }), 1, "consul"],
   ["no guardian", undefined, 1, "deploy cutover"],
   ["a guardian of an earlier release", "not found", 2, "deploy cutover"],
-])("%s", async (_case, output, status, text) => {
+])("%s", async (scene, output, status, text) => {
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);
   const command = alertsCommand(() => environment, {
@@ -32,5 +33,12 @@ test.each([
     script: async () => [output!],
   });
   await parsed(new Command().addCommand(command), ["alerts", "test"], write);
+  expectTranscript(
+    "alerts test",
+    [],
+    { written: lines.join("\n"), status: process.exitCode },
+    [],
+    scene === "both accepted" ? "" : scene,
+  );
   expect([process.exitCode, lines.join("\n")]).toEqual([status, expect.stringContaining(text)]);
 });
