@@ -155,6 +155,7 @@ describe("holders", () => {
       "tag-job-version",
       "alloc-lifecycle",
       "write gvfx/cutover/guardian/*",
+      "write gvfx/guardian/incidents",
     ]);
   });
 
