@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { backup } from "./backups";
-import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
+import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy, query } from "./lab-fixture";
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
 
@@ -27,9 +27,16 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   environment: string;
   convexUrl: string;
 }> {
+  // As after a cutover: the gateway must lead to the platform's API, not to legacy's.
+  await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
   // A row that only the newest backup holds.
   const marker = `written at ${new Date().toISOString()}`;
-  await killSwitch({ enabled: true, reason: marker });
+  await eventually(60, async () => {
+    await killSwitch({ enabled: true, reason: marker });
+    expect(await query("data:query", { table: "agent_configurations", filters: [] })).toMatchObject({
+      data: [{ kill_switch_reason: marker }],
+    });
+  });
   await backup();
   await killSwitch({ enabled: false });
   await gvfxLab("break", "kill", "server-1");

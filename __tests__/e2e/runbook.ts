@@ -10,12 +10,12 @@ import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import type { Runbook } from "../../scripts/build/runbooks/runbook";
 import { sshTo } from "../../scripts/build/runbooks/shell";
-import { labAccess } from "../../scripts/systems/lab/credentials";
+import { labAccess, stackOutputs } from "../../scripts/systems/lab/credentials";
 import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
 import { run } from "../../scripts/systems/run";
 
 export const GVFX = "npm run gvfx --";
-const COMMAND = /`((?:npm|nomad|consul|vault|terraform|systemctl|journalctl|printf|cat|\w+="\$\(terraform) [^`]+)`/g;
+const COMMAND = /`((?:npm|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
 const LOG = ".gvfx/lab/logs/runbooks.log";
 const TWO_WORKERS = /two workers|more than one worker/i;
 
@@ -54,7 +54,9 @@ export class Operator {
       env: this.variables,
     });
     this.variables = JSON.parse(output) as NodeJS.ProcessEnv;
-    expect([undefined, "", labAccess(this.env).nomad!.token]).not.toContain(this.variables.NOMAD_TOKEN);
+    // The lab's `open --env` also exports management tokens, which the page must have replaced.
+    const named = /NOMAD_TOKEN=.* -raw ([\w-]+)/.exec(block)![1];
+    expect(this.variables.NOMAD_TOKEN).toBe(stackOutputs(this.env, "foundation")![named]!.value);
   }
 
   /** Logs in as a generated runbook says. */

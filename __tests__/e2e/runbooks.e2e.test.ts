@@ -4,9 +4,11 @@ import { Duration } from "../../contracts/units";
 import { nodeWithoutData } from "../../environments/schema";
 import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
 import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
+import { sshTo } from "../../scripts/build/runbooks/shell";
 import { vaultSealed } from "../../scripts/build/runbooks/vault-sealed";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
+import { backup } from "./backups";
 import {
   access,
   allocations,
@@ -17,11 +19,19 @@ import {
   inMachine,
   lab,
   LAB,
+  nomadJson,
   running,
 } from "./lab-fixture";
-import { GVFX, Operator } from "./runbook";
-import { claimKinds, loseDataNodeAndRecover, MOVED, replaceDataNode, restoreOperator } from "./runbook-data-node";
-import { replaceMachines } from "./runbook-replace";
+import { GVFX, Operator, stepsIn } from "./runbook";
+import {
+  claimKinds,
+  loseDataNodeAndRecover,
+  MOVED,
+  replaceDataNode,
+  RESTORE_PAGE,
+  restoreOperator,
+} from "./runbook-data-node";
+import { prepareMachines, replaceMachines } from "./runbook-replace";
 
 jest.setTimeout(Duration.minutes(15).milliseconds);
 
@@ -143,5 +153,29 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
 
   test("the lost data node is replaced, and takes over the backups", async () => {
     await replaceDataNode();
+  });
+
+  test("all Nomad servers are lost: the snapshot of a backup restores the jobs", async () => {
+    const operator = new Operator(MOVED);
+    const page = operator.section(RESTORE_PAGE, "All Nomad servers are lost");
+    const [halt, , synth, install, fetch, restore, restart, purge, deploy] = stepsIn(page);
+    const old = await nomadJson<{ ID: string; Name: string }[]>("/v1/nodes");
+    await backup();
+    await operator.logIn(page);
+    await operator.follow(halt);
+    // The lab has no S3, so the disks with the data and the backups survive.
+    await prepareMachines(operator, ["server-1", "server-2", "witness"], "(nomad|consul)");
+    await operator.follow(synth, { accept: [1, 2] });
+    await operator.follow(install);
+    const [folder] = /\/srv\/gvfx\/gvfx-restore-\w+/.exec(await operator.follow(fetch))!;
+    const FILE = ".gvfx/lab/nomad.snap";
+    await operator.run(`${sshTo(operator.env, "server-2")} cat ${folder}${/<folder>([^`]+)/.exec(fetch)![1]} >${FILE}`);
+    await operator.follow(restore, { values: { FILE } });
+    for (const { Name } of old) await operator.follow(restart, { on: Name });
+    await operator.awaitChecks(["nomad node status"], 60);
+    for (const { ID } of old) await operator.follow(purge, { values: { NODE_ID: ID } });
+    await operator.follow(deploy);
+    await operator.follow(operator.section(RESTORE_PAGE, "Before trading goes on"));
+    await operator.awaitChecks([`${GVFX} status`, `${GVFX} lease status`, `${GVFX} smoke`], 240);
   });
 });

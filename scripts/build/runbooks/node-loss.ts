@@ -1,5 +1,5 @@
 /** A node is lost: what recovers by itself, and what the operator must do. */
-import type { Environment } from "../../../environments/schema";
+import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { code, credentials } from "./shell";
 
@@ -63,6 +63,8 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
             "**Do not reuse the old host key:** a changed key is how foundation recognizes a new machine. " +
             "If `nomad.address` names the lost node, point it at the other app node.",
           `Install the node: ${code(`${gvfx} deploy foundation`)}.`,
+          "If the lost node held the backups, they are lost with it, and every run fails until you accept a new repository. " +
+            `On the new node as root: ${code(`touch ${nodeWithoutData(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
         ],
       },
       {
@@ -71,7 +73,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         normal: "no failed deployment, one worker, fresh data, a recent backup, and no pending change",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} smoke`, `${gvfx} data backups`, `${gvfx} diff app`],
         otherwise: [
-          `The backups are lost with the node that held them. Take one now: ${code("nomad job periodic force gvfx-backup")}.`,
+          `If the newest backup is from before the loss, take one now: ${code("nomad job periodic force gvfx-backup")}.`,
           ...(env.metrics
             ? [
                 `Metrics stay on the data node once they run there. To move them, which discards their history: ` +
