@@ -78,7 +78,11 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       proves: "real requests are answered by legacy, and by no other",
       normal: "all requests land on legacy, none fails",
       look: [commands.status],
-      otherwise: ["see the job gvfx-gateway on both nodes", commands.rollBack],
+      otherwise: [
+        "see the job gvfx-gateway on both nodes",
+        "if a node is down: worker and traffic are already back, but this check passes only after the node has returned or was replaced",
+        commands.rollBack,
+      ],
       async perform(context) {
         const { world } = context;
         await world.recordWatch("none");
