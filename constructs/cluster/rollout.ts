@@ -23,6 +23,8 @@ export interface NodeRolloutProps {
   readonly secrets: (node: ClusterNode) => NodeSecrets;
   /** Private key that logs in to every node. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
+  /** Machine ids by node. A node with a new id gets its bundle again. @default none: a new machine is recognized by its host key */
+  readonly machineIds?: Readonly<Record<string, string>>;
   /** What a node needs before it can take its bundle. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -34,6 +36,7 @@ interface Delivery {
   readonly settings: TerraformLocal;
   readonly bundle: TerraformLocal;
   readonly connection: (scriptPath: string) => SSHProvisionerConnection;
+  readonly machineId?: string;
 }
 
 /**
@@ -73,12 +76,13 @@ export class NodeRollout extends Construct {
   private delivery(
     node: ClusterNode,
     script: TerraformLocal,
-    { env, nodes, secrets, sshPrivateKey }: NodeRolloutProps,
+    { env, nodes, secrets, sshPrivateKey, machineIds }: NodeRolloutProps,
   ): Delivery {
     const settings = applySettings(env, node, nodes);
     assertPlain(`the settings of ${node.name}`, settings);
     return {
       node,
+      machineId: machineIds?.[node.name],
       script,
       settings: new TerraformLocal(this, `settings-${node.name}`, settings),
       bundle: new TerraformLocal(this, `bundle-${node.name}`, bundleText(nodeBundle(env, node, nodes, secrets(node)))),
@@ -89,7 +93,7 @@ export class NodeRollout extends Construct {
 
   private step(
     mode: ApplyMode,
-    { node, script, settings, bundle, connection }: Delivery,
+    { node, script, settings, bundle, connection, machineId }: Delivery,
     dependsOn: ITerraformDependable[],
   ): TerraformData {
     const inFolder = connection(`./${STAGING}/apply-%RAND%.sh`);
@@ -119,6 +123,7 @@ export class NodeRollout extends Construct {
         script: Fn.sha256(script.asString),
         // A replacement may keep the name and address of a lost machine, but it has its own host key.
         hostKey: Fn.sha256(node.ssh.hostKey),
+        ...(machineId ? { machine: machineId } : {}),
       },
       provisioners: [folder, delivery, apply],
       dependsOn,
