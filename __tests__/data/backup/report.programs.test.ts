@@ -200,6 +200,8 @@ describe("another repository than before", () => {
 test("planted: an alert that is not taken the first time is sent again", async () => {
   services.refusedAlerts = 1;
   folder.write("steps/failed", "database: it is gone\n");
-  expect((await report()).output).toContain("the alert cannot be delivered, and is sent again: it answered 503");
+  expect((await report()).output).toContain(
+    "the alert cannot be delivered, and is sent again: the destination answered 503",
+  );
   expect(services.alerts).toHaveLength(1);
 });
