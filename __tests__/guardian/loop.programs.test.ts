@@ -27,6 +27,7 @@ class Stage {
   readonly alerts: Record<string, string>[] = [];
   alertStatus = 200;
   legacyStatus = 200;
+  convexStatus = 200;
   pageAfterMs = 600_000;
   output = "";
   private readonly open: Double[] = [];
@@ -47,6 +48,7 @@ class Stage {
     const api = await serve(this.api.answer);
     const rl = await serve(() => ({ status: 200, body: { status: "ok" } }));
     const legacy = await serve(() => ({ status: this.legacyStatus }));
+    const convex = await serve(() => ({ status: this.convexStatus }));
     const consul = await serve(this.kv.answer);
     const nomad = await serve((request) =>
       request.path.startsWith("/v1/var/") ? this.nomad.answer(request) : this.gateway.answer(request),
@@ -82,7 +84,7 @@ class Stage {
       alerts: { destination: `${alerts.url}/alerts`, deadManUrl: `${alerts.url}/alive`, deadManIntervalMs: 400 },
       legacyHealthUrl: legacy.url,
       outages: {
-        endpoints: [],
+        endpoints: [{ id: "service:convex", title: "Convex", url: convex.url }],
         workerJob: "gvfx-worker",
         sideHeader: "x-gvfx-side",
         variable: "gvfx/guardian/incidents",
@@ -204,6 +206,7 @@ for (const [runtime, command] of RUNTIMES) {
       expect(await scene.get("/metrics")).toContain('switches{worker_owner="nobody",traffic="legacy"} 1');
 
       expect(await scene.stop()).toBe(0);
+      expect(scene.alerts.filter(({ trigger }) => trigger === "rlErrorRatio")).toEqual([]);
       const kinds = new Set([...scene.nomad.entries.values()].map((items) => items.kind));
       expect(kinds).toEqual(new Set(["start", "verdict", "summary", "trading", "rollback", "stop"]));
       expect(scene.alertRequests.filter((request) => request.path === "/alive").length).toBeGreaterThan(1);
@@ -327,6 +330,18 @@ describe("when its surroundings fail", () => {
     scene.kv.outage = undefined;
     await scene.verdict("apiErrorRatio", "pass");
     expect(scene.output).not.toContain("-> fail");
+    expect(scene.kv.writes).toEqual([]);
+  });
+
+  test("a data-plane outage pages with its cause, and neither advises nor performs a rollback", async () => {
+    scene = stage("nomad", "nomad");
+    scene.pageAfterMs = 3_000;
+    await scene.start(process.execPath, "act");
+    await scene.verdict("apiErrorRatio", "pass");
+    [scene.convexStatus, scene.api.ill] = [503, true];
+    await scene.verdict("apiErrorRatio", "fail");
+    await scene.until("the page", () => scene.alerts.some(({ causes }) => causes?.includes("service:convex")));
+    expect(scene.alerts.filter(({ kind }) => kind === "verdict")).toEqual([]);
     expect(scene.kv.writes).toEqual([]);
   });
 

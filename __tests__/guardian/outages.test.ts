@@ -1,5 +1,6 @@
 /** Paging, on a simulated clock, with production's timings. Consul, Nomad and the services are doubles. */
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
+import { AutoRollback } from "../../runtime/guardian/auto-rollback.mjs";
 import { Claims } from "../../runtime/guardian/claims.mjs";
 import { Observer } from "../../runtime/guardian/observer.mjs";
 import { Outages } from "../../runtime/guardian/outages.mjs";
@@ -214,4 +215,20 @@ test.each([
   const claims = new Claims(() => now);
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
   expect(claims.conflict() !== undefined).toBe(forbidden);
+});
+
+test("API errors call for a rollback only when they outlast a data-plane outage", async () => {
+  const rollback = new AutoRollback(outages.observer, { now: () => now, log() {} }, () => {}, { append() {} });
+  const trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 3, missingData: "inconclusive" } as const;
+  const samples: { at: number; error: boolean }[] = [];
+  const sample = (error: boolean) => () => void samples.push({ at: now, error });
+  down.add("service:postgres");
+  await advance(60, sample(true));
+  expect(rollback.isCalledFor(trigger, samples)).toBe(false);
+  down.clear();
+  await advance(20, sample(true));
+  await advance(60, sample(false));
+  expect(rollback.isCalledFor(trigger, samples)).toBe(false);
+  await advance(12, sample(true));
+  expect(rollback.isCalledFor(trigger, samples)).toBe(true);
 });

@@ -25,7 +25,10 @@ export class Claims {
     /** Format version 1 is one line of text about a data move. @type {Claim[]} */
     const claims = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
-    this.all = claims.map((claim) => ({ ...claim, renewedAt: this.all.find(({ run, beat }) => run === claim.run && beat === claim.beat)?.renewedAt ?? this.readAt }));
+    this.all = claims.map((claim) => ({
+      ...claim,
+      renewedAt: this.all.find(({ run, beat }) => run === claim.run && beat === claim.beat)?.renewedAt ?? this.readAt,
+    }));
   }
 
   /** @returns {Claim[]} those whose process runs */
@@ -41,7 +44,9 @@ export class Claims {
   /** @returns {string | undefined} why the guardian must not move switches or replicas now */
   conflict() {
     if (this.now() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
-    const claim = this.all.find(({ kind }) => EXCLUSIVE_UNTIL_DONE.includes(kind)) ?? this.live().find(({ kind, downtime }) => downtime || !SHARED.includes(kind));
+    const claim =
+      this.all.find(({ kind }) => EXCLUSIVE_UNTIL_DONE.includes(kind)) ??
+      this.live().find(({ kind, downtime }) => downtime || !SHARED.includes(kind));
     return claim && `${claim.by} holds a ${claim.kind} claim`;
   }
 }

@@ -10,7 +10,13 @@ import { call } from "./http.mjs";
 export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
 const TIMEOUT_MS = 10_000;
 /** @type {Readonly<Record<string, Format>>} */
-const FORMAT_BY_HOST = { "hooks.slack.com": "slack", "discord.com": "discord", "discordapp.com": "discord", "api.telegram.org": "telegram", "ntfy.sh": "ntfy" };
+const FORMAT_BY_HOST = {
+  "hooks.slack.com": "slack",
+  "discord.com": "discord",
+  "discordapp.com": "discord",
+  "api.telegram.org": "telegram",
+  "ntfy.sh": "ntfy",
+};
 /** @type {Readonly<Record<string, string>>} */
 const NTFY_PRIORITY = { critical: "5", warning: "4" };
 /** @type {Readonly<Record<string, string>>} */
@@ -45,7 +51,9 @@ export function resolveUrl(source, secrets) {
   const [, second] = /^100\.(\d+)\.\d+\.\d+$/.exec(url?.hostname ?? "") ?? [];
   const isPrivate = (Number(second) >= 64 && Number(second) <= 127) || url?.hostname === "127.0.0.1";
   if (url?.protocol === "https:" || (url?.protocol === "http:" && isPrivate)) return url;
-  throw new Error(`${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`);
+  throw new Error(
+    `${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`,
+  );
 }
 
 /**
@@ -71,23 +79,51 @@ export function buildAlertRequest(settings, secrets, alert) {
     case "json":
       return { url, body: JSON.stringify(alert), headers: authorize(secrets) };
     case "slack":
-      return { url, body: JSON.stringify({ text: fitText(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character), mrkdwn: false, unfurl_links: false }) };
+      return {
+        url,
+        body: JSON.stringify({
+          text: fitText(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character),
+          mrkdwn: false,
+          unfurl_links: false,
+        }),
+      };
     case "discord": {
       // Without `wait`, Discord confirms a message before it has stored it.
       url.searchParams.set("wait", "true");
       const content = fitText(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
-      return { url, body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }) };
+      return {
+        url,
+        body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }),
+      };
     }
     case "telegram": {
       url.searchParams.delete("parse_mode");
       const parameters = Object.fromEntries(url.searchParams);
-      if (!parameters.chat_id) throw new Error("The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>");
+      if (!parameters.chat_id)
+        throw new Error(
+          "The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>",
+        );
       url.search = "";
-      return { url, body: JSON.stringify({ ...parameters, text: fitText(text, 4_096), link_preview_options: { is_disabled: true } }) };
+      return {
+        url,
+        body: JSON.stringify({
+          ...parameters,
+          text: fitText(text, 4_096),
+          link_preview_options: { is_disabled: true },
+        }),
+      };
     }
     case "ntfy":
       // From 4,096 bytes on, ntfy turns the message into an attachment.
-      return { url, body: fitText(text, 4_000), headers: { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert.severity] ?? "3", ...authorize(secrets) } };
+      return {
+        url,
+        body: fitText(text, 4_000),
+        headers: {
+          "content-type": "text/plain; charset=utf-8",
+          "x-priority": NTFY_PRIORITY[alert.severity] ?? "3",
+          ...authorize(secrets),
+        },
+      };
   }
 }
 

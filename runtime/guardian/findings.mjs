@@ -17,22 +17,43 @@ export function listFindings(seen, { endpoints, maxSilenceMs = Infinity }, expec
   const { errors, owner } = seen;
   /** @type {Finding[]} */
   const findings = [];
-  if (errors.consul) findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
-  if (errors.nomad) findings.push({ id: "nomad", cause: true, text: `Nomad has no quorum or is unreachable, so nothing fails over (${errors.nomad})` });
+  if (errors.consul)
+    findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
+  if (errors.nomad)
+    findings.push({
+      id: "nomad",
+      cause: true,
+      text: `Nomad has no quorum or is unreachable, so nothing fails over (${errors.nomad})`,
+    });
   for (const { id, title, gateway } of endpoints) {
     const confirmed = !errors.nomad && seen.nodesDown.some((name) => id === `node:${name}`);
     if (!(errors[id] || confirmed) || (gateway && seen.traffic !== "nomad")) continue;
     // Services are found by Consul's DNS.
     const isService = gateway || id.startsWith("service:");
     const explained = isService && Boolean(errors.consul);
-    findings.push({ id, cause: !gateway, plannable: isService, confirmed, explained, text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})` });
+    findings.push({
+      id,
+      cause: !gateway,
+      plannable: isService,
+      confirmed,
+      explained,
+      text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})`,
+    });
   }
-  if (expected.lease && errors.consul) findings.push({ id: "worker", plannable: true, text: "The worker stops when it cannot renew its lease" });
-  else if (expected.lease && !seen.leaseHeld) findings.push({ id: "worker", plannable: true, text: `NO WORKER RUNS: its lease is free, and the owner is ${owner}${seen.workerState ? ` (${seen.workerState})` : ""}` });
+  if (expected.lease && errors.consul)
+    findings.push({ id: "worker", plannable: true, text: "The worker stops when it cannot renew its lease" });
+  else if (expected.lease && !seen.leaseHeld)
+    findings.push({
+      id: "worker",
+      plannable: true,
+      text: `NO WORKER RUNS: its lease is free, and the owner is ${owner}${seen.workerState ? ` (${seen.workerState})` : ""}`,
+    });
 
   const silent = owner === "nomad" && expected.silentMs >= maxSilenceMs;
   if (expected.data && (errors.data || seen.fresh === false || silent)) {
-    const text = errors.data ? `The API cannot read market data (${errors.data})` : "No new market data arrives: the exchange is unreachable, or the worker hangs";
+    const text = errors.data
+      ? `The API cannot read market data (${errors.data})`
+      : "No new market data arrives: the exchange is unreachable, or the worker hangs";
     findings.push({ id: "data", plannable: true, confirmed: silent, explained: findings.some(blocksData), text });
   }
   return findings;
@@ -53,5 +74,7 @@ export function judgeTrading({ errors, owner, fresh }, findings) {
   if (owner !== "nomad") return { verdict: "fail", reason: `the worker's owner is ${owner}` };
   const stopped = findings.find(({ id }) => id === "worker" || id === "data");
   if (stopped) return { verdict: stopped.id === "data" && errors.data ? "inconclusive" : "fail", reason: stopped.text };
-  return fresh ? { verdict: "pass", reason: "a worker holds the lease, and market data is fresh" } : { verdict: "inconclusive", reason: "market data was not read yet" };
+  return fresh
+    ? { verdict: "pass", reason: "a worker holds the lease, and market data is fresh" }
+    : { verdict: "inconclusive", reason: "market data was not read yet" };
 }

@@ -27,11 +27,18 @@ export class Incident {
   update(findings, { downtime, complete }) {
     const now = this.now();
     const active = findings.filter(({ plannable, explained }) => !explained && !(downtime && plannable));
-    for (const finding of findings) this.recent.set(finding.id, { since: (active.includes(finding) ? this.recent.get(finding.id)?.since : undefined) ?? now, seenAt: now });
-    if (complete) for (const [id, { seenAt }] of this.recent) if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
+    for (const finding of findings)
+      this.recent.set(finding.id, {
+        since: (active.includes(finding) ? this.recent.get(finding.id)?.since : undefined) ?? now,
+        seenAt: now,
+      });
+    if (complete)
+      for (const [id, { seenAt }] of this.recent)
+        if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
     // What recovered and fails again is news.
     if (this.open) this.open.paged = this.open.paged.filter((id) => this.recent.has(id));
-    const isDue = (/** @type {Finding} */ { id, confirmed }) => confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;
+    const isDue = (/** @type {Finding} */ { id, confirmed }) =>
+      confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;
     if (active.some((finding) => isDue(finding) && !this.open?.paged.includes(finding.id))) this.page(active);
     else if (this.open && complete) this.reportRecovery(this.open, findings);
   }
@@ -52,8 +59,14 @@ export class Incident {
       symptoms: [...new Set([...before.symptoms, ...symptoms])],
       stopped: before.stopped || findings.some(({ plannable }) => plannable),
     };
-    const fix = kind === "kill-switch" ? "switch it off in the app when it is safe to trade" : "run gvfx status, which names the next step";
-    this.notify(this.open.kind, "critical", `${formatFindings(findings)} Fix: ${fix}.`, { causes: causes.join(" "), symptoms: symptoms.join(" ") });
+    const fix =
+      kind === "kill-switch"
+        ? "switch it off in the app when it is safe to trade"
+        : "run gvfx status, which names the next step";
+    this.notify(this.open.kind, "critical", `${formatFindings(findings)} Fix: ${fix}.`, {
+      causes: causes.join(" "),
+      symptoms: symptoms.join(" "),
+    });
   }
 
   /** @param {OpenIncident} open @param {readonly Finding[]} findings @returns {void} */
@@ -61,11 +74,23 @@ export class Incident {
     const facts = { causes: open.causes.join(" "), symptoms: open.symptoms.join(" ") };
     if (this.recent.size === 0) {
       this.open = undefined;
-      const summary = open.kind === "one-worker" ? "A worker runs again." : `Resolved after ${Math.round((this.now() - open.since) / 1_000)} s: ${[...open.causes, ...open.symptoms].join(", ")}.`;
+      const summary =
+        open.kind === "one-worker"
+          ? "A worker runs again."
+          : `Resolved after ${Math.round((this.now() - open.since) / 1_000)} s: ${[...open.causes, ...open.symptoms].join(", ")}.`;
       this.notify(open.kind, "info", summary, facts);
-    } else if (open.stopped && this.recent.size === findings.length && findings.every(({ id, plannable }) => !plannable && open.paged.includes(id))) {
+    } else if (
+      open.stopped &&
+      this.recent.size === findings.length &&
+      findings.every(({ id, plannable }) => !plannable && open.paged.includes(id))
+    ) {
       open.stopped = false;
-      this.notify(open.kind, "warning", `The app runs again, but the cause remains. ${formatFindings(findings)}`, facts);
+      this.notify(
+        open.kind,
+        "warning",
+        `The app runs again, but the cause remains. ${formatFindings(findings)}`,
+        facts,
+      );
     }
   }
 }

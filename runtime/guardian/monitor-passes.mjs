@@ -39,7 +39,13 @@ export class MonitorPasses {
     if (!row) return;
     const { previous } = this;
     this.previous = row;
-    if (!previous || previous.pair !== row.pair || previous.last_seen_at !== row.last_seen_at || previous.updated_at === row.updated_at) return;
+    if (
+      !previous ||
+      previous.pair !== row.pair ||
+      previous.last_seen_at !== row.last_seen_at ||
+      previous.updated_at === row.updated_at
+    )
+      return;
     const at = Date.parse(row.updated_at ?? "");
     if (Number.isNaN(at) || this.recent.includes(at)) return;
     this.recent = [...this.recent.slice(-3), at];
@@ -58,8 +64,11 @@ export class MonitorPasses {
 function isInterleaved(passes, intervalMs) {
   if (passes.length < 4) return false;
   const [a1, b1, a2, b2] = passes;
-  const near = (/** @type {number} */ ms, /** @type {number} */ expected) => Math.abs(ms - expected) <= Math.min(JITTER * intervalMs, MAX_JITTER_MS);
+  const near = (/** @type {number} */ ms, /** @type {number} */ expected) =>
+    Math.abs(ms - expected) <= Math.min(JITTER * intervalMs, MAX_JITTER_MS);
   // The app takes whole minutes. One worker configured with half the expected interval would leave the same passes.
   const ambiguous = intervalMs % (2 * MINUTE_MS) === 0 && near(b1 - a1, intervalMs / 2);
-  return near(a2 - a1, intervalMs) && near(b2 - b1, intervalMs) && Math.abs(b2 - a1) <= MAX_SPAN * intervalMs && !ambiguous;
+  return (
+    near(a2 - a1, intervalMs) && near(b2 - b1, intervalMs) && Math.abs(b2 - a1) <= MAX_SPAN * intervalMs && !ambiguous
+  );
 }

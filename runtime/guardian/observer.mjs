@@ -36,6 +36,9 @@ import { provesFreshness } from "./runs.mjs";
  * @property {string} [killSwitch] its reason, while it is on
  */
 
+/** @param {string} id of a check @returns {boolean} */
+const isDataPlane = (id) => id.startsWith("service:");
+
 export class Observer {
   /**
    * @param {import("./watch.mjs").Settings} settings @param {import("./watch.mjs").Access} access @param {() => number} now
@@ -51,6 +54,7 @@ export class Observer {
     /** @type {Observation} */
     this.latest = { errors: {}, nodesDown: [], dataChangedAt: now() };
     this.dataTimestamps = "";
+    this.dataPlaneDownAt = -Infinity;
     /** @type {Set<string>} */
     this.running = new Set();
     /** @type {Record<string, () => Promise<void>>} */
@@ -59,20 +63,41 @@ export class Observer {
       nomad: () => this.readNomad(),
       data: () => this.readMarketData(),
       "kill-switch": () => this.readKillSwitch(),
-      ...Object.fromEntries(settings.outages.endpoints.map(({ id, url }) => [id, () => checkEndpoint(url, settings.sources.probeTimeoutMs)])),
+      ...Object.fromEntries(
+        settings.outages.endpoints.map(({ id, url }) => [
+          id,
+          () => checkEndpoint(url, settings.sources.probeTimeoutMs),
+        ]),
+      ),
     };
   }
 
   /** Starts each check that is not still running. @returns {Promise<void>} */
   async poll() {
-    const idle = Object.entries(this.checks).filter(([id]) => !this.running.has(id));
+    const idle = Object.keys(this.checks).filter((id) => !this.running.has(id));
     await Promise.all(
-      idle.map(async ([id, check]) => {
+      idle.map(async (id) => {
         this.running.add(id);
-        this.latest.errors[id] = await check().then(() => undefined, describe);
+        this.latest.errors[id] = await this.check(id);
         this.running.delete(id);
       }),
     );
+  }
+
+  /** Brings `dataPlaneDownAt` up to date. @returns {Promise<void>} */
+  async checkDataPlane() {
+    await Promise.all(
+      Object.keys(this.checks)
+        .filter(isDataPlane)
+        .map((id) => this.check(id)),
+    );
+  }
+
+  /** @param {string} id @returns {Promise<string | undefined>} its error */
+  async check(id) {
+    const error = await this.checks[id]().then(() => undefined, describe);
+    if (error && isDataPlane(id)) this.dataPlaneDownAt = this.now();
+    return error;
   }
 
   /** @returns {boolean} whether every check has finished at least once */
@@ -82,13 +107,19 @@ export class Observer {
 
   /** @returns {Promise<void>} */
   async readConsul() {
-    const [{ owner, traffic }, lease] = await Promise.all([this.switches.read(), this.readKey(this.settings.keys.workerLease), this.readClaims()]);
+    const [{ owner, traffic }, lease] = await Promise.all([
+      this.switches.read(),
+      this.readKey(this.settings.keys.workerLease),
+      this.readClaims(),
+    ]);
     Object.assign(this.latest, { owner: owner.value, traffic: traffic.value, leaseHeld: Boolean(lease?.Session) });
   }
 
   /** @returns {Promise<void>} */
   async readClaims() {
-    this.claims.update(Buffer.from((await this.readKey(this.settings.keys.claims))?.Value ?? "", "base64").toString("utf8"));
+    this.claims.update(
+      Buffer.from((await this.readKey(this.settings.keys.claims))?.Value ?? "", "base64").toString("utf8"),
+    );
   }
 
   /** @param {string} key @returns {Promise<{ Session?: string, Value?: string } | undefined>} */
@@ -107,7 +138,8 @@ export class Observer {
     // A replaced machine leaves a dead entry with the same name.
     const up = nodes.filter(({ Status }) => !["down", "disconnected"].includes(Status)).map(({ Name }) => Name);
     this.latest.nodesDown = nodes.map(({ Name }) => Name).filter((name) => !up.includes(name));
-    this.latest.workerState = this.latest.owner === "nomad" && !this.latest.leaseHeld ? await this.describeWorkerJob() : undefined;
+    this.latest.workerState =
+      this.latest.owner === "nomad" && !this.latest.leaseHeld ? await this.describeWorkerJob() : undefined;
   }
 
   /** @returns {Promise<string>} */
@@ -116,14 +148,19 @@ export class Observer {
     const job = await this.nomad.job(id);
     if (!job || job.Stop) return `${id} is stopped`;
     const [newest] = (await this.nomad.allocations(id)).sort((a, b) => b.CreateIndex - a.CreateIndex);
-    return newest ? `${id} on ${newest.NodeName} is ${newest.ClientStatus}: ${reasonOf(newest)}` : `${id} has no allocation`;
+    return newest
+      ? `${id} on ${newest.NodeName} is ${newest.ClientStatus}: ${reasonOf(newest)}`
+      : `${id} has no allocation`;
   }
 
   /** @returns {Promise<void>} */
   async readMarketData() {
     /** @type { { source_type: string, last_seen_at: string | null }[]} */
     const rows = await this.readApi("/data-sources/status");
-    const timestamps = rows.filter(({ source_type }) => source_type.startsWith("bingx_")).map((row) => row.last_seen_at).join();
+    const timestamps = rows
+      .filter(({ source_type }) => source_type.startsWith("bingx_"))
+      .map((row) => row.last_seen_at)
+      .join();
     if (timestamps !== this.dataTimestamps) this.latest.dataChangedAt = this.now();
     this.dataTimestamps = timestamps;
     this.latest.fresh = provesFreshness(rows, this.now());
@@ -140,7 +177,10 @@ export class Observer {
   /** @param {string} path @returns {Promise<any>} */
   async readApi(path) {
     const { sources, outages } = this.settings;
-    const headers = { authorization: `Bearer ${this.apiToken}`, ...(this.latest.owner === "nomad" ? { [outages.sideHeader]: "nomad" } : {}) };
+    const headers = {
+      authorization: `Bearer ${this.apiToken}`,
+      ...(this.latest.owner === "nomad" ? { [outages.sideHeader]: "nomad" } : {}),
+    };
     const { status, text } = await call(`${sources.api}${path}`, { headers, timeoutMs: sources.readTimeoutMs });
     if (status !== 200) throw new Error(`GET ${path} answered ${status}`);
     return JSON.parse(text);

@@ -41,12 +41,31 @@ export class Outages {
     const now = this.now();
     const state = { downtime: claims.inDowntime(), complete: this.observer.complete() };
     if (seen.owner !== undefined) this.trackLegacy(seen);
-    const expected = seen.owner === "legacy" ? this.legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
-    this.findings = listFindings(seen, this.settings, { ...expected, silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince) });
+    const expected =
+      seen.owner === "legacy" ? this.legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
+    this.findings = listFindings(seen, this.settings, {
+      ...expected,
+      silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince),
+    });
     // A worker gets the whole limit to reconnect. Silence that was already reported ends only with new data.
-    if ((state.downtime || seen.owner !== "nomad" || this.findings.some(blocksData)) && !this.outage.open?.paged.includes("data")) this.dataExpectedSince = now;
+    if (
+      (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksData)) &&
+      !this.outage.open?.paged.includes("data")
+    )
+      this.dataExpectedSince = now;
     this.outage.update(this.findings, state);
-    this.halt.update(seen.killSwitch ? [{ id: "kill-switch", plannable: true, text: `Trading is halted: the app's kill switch is on (${seen.killSwitch})` }] : [], { ...state, complete: state.complete && !state.downtime && !seen.errors["kill-switch"] });
+    this.halt.update(
+      seen.killSwitch
+        ? [
+            {
+              id: "kill-switch",
+              plannable: true,
+              text: `Trading is halted: the app's kill switch is on (${seen.killSwitch})`,
+            },
+          ]
+        : [],
+      { ...state, complete: state.complete && !state.downtime && !seen.errors["kill-switch"] },
+    );
     if (state.downtime || this.outage.open?.stopped) this.stoppedAt = now;
 
     const trading = judgeTrading(seen, this.findings);
@@ -60,7 +79,10 @@ export class Outages {
     if (!owns || leaseHeld) this.legacyUnleasedSince = this.now();
     const runsWithoutLease = dataChangedAt > this.legacyUnleasedSince + this.settings.pageAfterMs;
     const missed = this.reading().includes("worker");
-    this.legacy = { lease: owns && !runsWithoutLease && (this.legacy.lease || leaseHeld || missed), data: owns && (this.legacy.data || fresh) };
+    this.legacy = {
+      lease: owns && !runsWithoutLease && (this.legacy.lease || leaseHeld || missed),
+      data: owns && (this.legacy.data || fresh),
+    };
   }
 
   /** @returns {boolean} whether a reported or planned outage accounts for high error ratios and old feeds */
@@ -70,7 +92,8 @@ export class Outages {
 
   /** @param {Record<string, string>} labels of a Prometheus alert @returns {boolean} whether it would repeat a page */
   covers({ alertname, node }) {
-    if (alertname === "NodeAway") return this.outage.open?.causes.some((id) => id === `node:${node}` || id === "consul") ?? false;
+    if (alertname === "NodeAway")
+      return this.outage.open?.causes.some((id) => id === `node:${node}` || id === "consul") ?? false;
     return alertname === "Outage" || (["ErrorsForUsers", "FeedsSilent"].includes(alertname) && this.explainsErrors());
   }
 
@@ -109,7 +132,11 @@ export class Outages {
       }
       this.syncError = "";
     } catch (error) {
-      if (describe(error) !== this.syncError) this.log("warning", `open incidents cannot be stored, so a restart would page for them again: ${describe(error)}`);
+      if (describe(error) !== this.syncError)
+        this.log(
+          "warning",
+          `open incidents cannot be stored, so a restart would page for them again: ${describe(error)}`,
+        );
       this.syncError = describe(error);
     } finally {
       this.syncing = false;

@@ -1,5 +1,6 @@
 /** The loop: takes samples, judges the triggers, records and alerts each change, and rolls back where it may. */
 import { Alerts, DeadMan } from "./alerts.mjs";
+import { AutoRollback } from "./auto-rollback.mjs";
 import { BackupWatch } from "./backup.mjs";
 import { Claims } from "./claims.mjs";
 import { resolveUrl } from "./destination.mjs";
@@ -10,8 +11,7 @@ import { MeasuredAlerts } from "./measured.mjs";
 import { Observer } from "./observer.mjs";
 import { OneWorker } from "./one-worker.mjs";
 import { Outages } from "./outages.mjs";
-import { checkEndpoint } from "./probes.mjs";
-import { Switches, unfinished } from "./rollback.mjs";
+import { Switches } from "./rollback.mjs";
 import { Sources } from "./sources.mjs";
 import { Spread } from "./spread.mjs";
 import { SystemJobs } from "./system-jobs.mjs";
@@ -77,23 +77,21 @@ export class Watch {
     this.claims = new Claims(runtime.now);
     this.observer = new Observer(settings, access, runtime.now, this.switches, this.claims);
     this.outages = new Outages(this.observer, runtime, notify, this.ledger);
+    this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
     this.givenUpJobs = new GivenUpJobs({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("given-up", severity, summary, facts), async () => this.claims.inDowntime());
     this.spread = new Spread({ ...settings.spread, namespace: settings.namespace }, access.nomad, runtime, async () => this.claims.conflict() !== undefined);
     this.measured = new MeasuredAlerts(runtime.now, (severity, summary, facts) => this.alert("measured", severity, summary, facts), (labels) => this.outages.covers(labels));
     /** The last verdict of each trigger that the operator knows of. @type {Partial<Record<TriggerName, string>>} */
     this.reported = {};
-    /** Why the last rollback was withheld. @type {string | undefined} */
-    this.withheld = undefined;
     /** @type {Record<TriggerName, import("./verdict.mjs").Sample[]>} */
     this.samples = { duplicateIngestionRuns: [], unresolvedConvexWriteFailures: [], apiErrorRatio: [], rlErrorRatio: [] };
     /** @type {Partial<Record<TriggerName, import("./verdict.mjs").Judgement>>} */
     this.judgements = {};
-    /** @type { { owner: import("./rollback.mjs").Switch, traffic: import("./rollback.mjs").Switch } | undefined} */
+    /** @type {import("./auto-rollback.mjs").SwitchValues | undefined} */
     this.seen = undefined;
     /** Consul answered in this round. */
     this.consulAnswers = false;
     this.rounds = 0;
-    this.moves = 0;
     this.startedAt = runtime.now();
     this.lastRoundAt = NaN;
     this.nextReadAt = -Infinity;
@@ -109,6 +107,8 @@ export class Watch {
     void this.spread.look();
     await this.look();
     await this.sample();
+    // The observer's own check may still be waiting for its timeout.
+    if (TRIGGERS.some((name) => this.rollback.isCalledFor(this.settings.triggers[name], this.samples[name]))) await this.observer.checkDataPlane();
     this.judgeAll();
     // In both modes: two workers are ended, not watched.
     void this.oneWorker.look(this.judgements.duplicateIngestionRuns, this.where().workerOwner);
@@ -212,51 +212,24 @@ export class Watch {
     const previous = this.reported[name];
     // Every start begins without enough samples; neither that nor the first pass is news.
     if (previous === undefined && verdict !== "fail") return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
-    // An outage has a page of its own. A failure is still reported while a rollback is possible.
-    const isNews = previous === "fail" || (verdict === "fail" && this.settings.legacyHealthUrl !== undefined);
-    if (verdict === previous || (!isNews && this.outages.explainsErrors())) return;
+    // Nomad's services are not sampled while users are on legacy.
+    if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.seen?.traffic.value === "legacy") return;
+    // An outage has a page of its own. A failure is still reported while a rollback can help.
+    const advice = this.seen?.owner.value === "nomad" && this.callsForRollback(name) ? this.rollback.advise() : "";
+    const explained = this.outages.explainsErrors() || (verdict === "fail" && !this.callsForRollback(name));
+    if (verdict === previous || (previous !== "fail" && !advice && explained)) return;
     this.reported[name] = verdict;
-    this.alert("verdict", SEVERITY[verdict], `${name} is ${verdict}: ${reason}. ${this.advice(verdict)}`.trim(), { ...facts, previous: previous ?? "none" });
+    this.alert("verdict", SEVERITY[verdict], `${name} is ${verdict}: ${reason}. ${advice}`.trim(), { ...facts, previous: previous ?? "none" });
   }
 
-  /** @param {import("./verdict.mjs").Verdict} verdict */
-  advice(verdict) {
-    if (verdict !== "fail" || this.seen?.owner.value !== "nomad" || !this.settings.legacyHealthUrl) return "";
-    return this.settings.mode === "act" ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert says which." : "Roll the cutover back: the worker away from Nomad first, then the legacy worker, then traffic.";
+  /** @param {TriggerName} name @returns {boolean} */
+  callsForRollback(name) {
+    return this.judgements[name]?.verdict === "fail" && this.rollback.isCalledFor(this.settings.triggers[name], this.samples[name]);
   }
 
-  /** Rolls back while a trigger fails, and finishes a roll-back that began even if the trigger has recovered since. */
   async act() {
-    const failing = TRIGGERS.filter((name) => this.judgements[name]?.verdict === "fail");
-    const begun = this.seen !== undefined && unfinished(this.seen.owner, this.seen.traffic);
-    if (!begun && (failing.length === 0 || this.seen?.owner.value !== "nomad")) return void (this.withheld = undefined);
-    const because = failing.length > 0 ? failing.map((name) => `${name}: ${this.judgements[name]?.reason}`).join("; ") : "a roll-back that began is finished";
-    try {
-      const obstacle = await this.findRollbackObstacle();
-      if (obstacle && obstacle !== this.withheld) this.alert("rollback-withheld", "warning", `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`, { because });
-      this.withheld = obstacle;
-      if (obstacle) return;
-      const outcome = await this.switches.rollBack(({ key, from, to }) => {
-        this.moves += 1;
-        this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
-        this.ledger.append("rollback", { key, from, to, because, mode: this.settings.mode });
-        // At once: the second step may have to wait for Consul, and the operator should not.
-        const next = key === this.settings.keys.workerOwner ? "Start the legacy worker now: nothing ingests until it runs." : "Users land on legacy.";
-        this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, { key, from, to, because });
-      });
-      if (outcome === "done") this.seen = await this.switches.read();
-    } catch (error) {
-      this.runtime.log("error", `the roll-back is not complete and is tried again in the next round: ${describe(error)}`);
-    }
-  }
-
-  /** @returns {Promise<string | undefined>} @throws {Error} when the claims cannot be read */
-  async findRollbackObstacle() {
-    const { legacyHealthUrl, sources } = this.settings;
-    if (!legacyHealthUrl) return "legacy is retired";
-    const down = await checkEndpoint(legacyHealthUrl, sources.probeTimeoutMs).then(() => undefined, () => "legacy's API is down");
-    await this.observer.readClaims();
-    return this.claims.conflict() ?? down;
+    const reasons = TRIGGERS.filter((name) => this.callsForRollback(name)).map((name) => `${name}: ${this.judgements[name]?.reason}`);
+    this.seen = (await this.rollback.act(reasons, this.seen)) ?? this.seen;
   }
 
   summarize() {
@@ -308,7 +281,7 @@ export class Watch {
       gauges: { last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000, ledger_waiting: this.ledger.backlog.waiting.length, alerts_waiting: this.alerts.backlog.waiting.length },
       counters: {
         rounds_total: this.rounds,
-        rollback_moves_total: this.moves,
+        rollback_moves_total: this.rollback.moves,
         ledger_entries_total: this.ledger.backlog.delivered,
         ledger_failures_total: this.ledger.backlog.failures,
         alerts_sent_total: this.alerts.backlog.delivered,

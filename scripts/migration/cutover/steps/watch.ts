@@ -79,11 +79,11 @@ function explainGuardian({ failing, silentFor }: GuardianSeen, { commands }: Cut
   if (failing.length > 0)
     return fail(
       `a roll-back trigger fails, as the guardian sees it: ${failing.join("; ")}`,
-      `go back: ${commands.rollBack}; or, when that is over and you know why, begin the watch anew: ${commands.run}`,
+      `roll back: ${commands.rollBack}; or, when that is over and you know why, restart the watch: ${commands.run}`,
     );
   return inconclusive(
     `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}: nobody watched`,
-    `see its job, gvfx-guardian, and begin the watch anew: ${commands.run}`,
+    `see its job, gvfx-guardian, and restart the watch: ${commands.run}`,
   );
 }
 

@@ -1,0 +1,105 @@
+/** Decides whether a failing trigger calls for a rollback, and performs it in `act` mode. */
+import { describe } from "./http.mjs";
+import { checkEndpoint } from "./probes.mjs";
+import { unfinished } from "./rollback.mjs";
+import { judge } from "./verdict.mjs";
+
+/** Time for the app to reconnect, and for the gateway's checks to pass, once the data plane is back. */
+const RECONNECT_MS = 30_000;
+
+/** @typedef { { owner: import("./rollback.mjs").Switch, traffic: import("./rollback.mjs").Switch }} SwitchValues */
+
+export class AutoRollback {
+  /**
+   * @param {import("./observer.mjs").Observer} observer
+   * @param {import("./watch.mjs").Runtime} runtime
+   * @param {import("./incident.mjs").Notify} alert
+   * @param {Pick<import("./ledger.mjs").Ledger, "append">} ledger
+   */
+  constructor(observer, runtime, alert, ledger) {
+    this.observer = observer;
+    this.settings = observer.settings;
+    this.runtime = runtime;
+    this.alert = alert;
+    this.ledger = ledger;
+    /** Why the last rollback was withheld. @type {string | undefined} */
+    this.withheld = undefined;
+    this.moves = 0;
+  }
+
+  /**
+   * Legacy uses the same data plane, so errors during its outage are no reason to roll back.
+   * @param {import("./verdict.mjs").Trigger} trigger
+   * @param {readonly import("./verdict.mjs").Sample[]} samples
+   * @returns {boolean}
+   */
+  isCalledFor(trigger, samples) {
+    const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_MS);
+    return judge(trigger, since, this.runtime.now()).verdict === "fail";
+  }
+
+  /** @returns {string} what a page about a failing trigger tells the operator */
+  advise() {
+    if (!this.settings.legacyHealthUrl) return "";
+    return this.settings.mode === "act"
+      ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert says which."
+      : "Roll the cutover back: the worker away from Nomad first, then the legacy worker, then traffic.";
+  }
+
+  /**
+   * Rolls back while a trigger fails, and finishes a rollback that began even if the trigger has recovered since.
+   * @param {readonly string[]} reasons one for each trigger that calls for it
+   * @param {SwitchValues | undefined} seen
+   * @returns {Promise<SwitchValues | undefined>} the new values, after a complete rollback
+   */
+  async act(reasons, seen) {
+    const begun = seen !== undefined && unfinished(seen.owner, seen.traffic);
+    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheld = undefined);
+    const because = reasons.join("; ") || "a roll-back that began is finished";
+    const { switches } = this.observer;
+    try {
+      const obstacle = await this.findObstacle();
+      if (obstacle && obstacle !== this.withheld) {
+        const summary = `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`;
+        this.alert("rollback-withheld", "warning", summary, { because });
+      }
+      this.withheld = obstacle;
+      if (!obstacle && (await switches.rollBack((move) => this.report(move, because))) === "done")
+        return await switches.read();
+    } catch (error) {
+      this.runtime.log(
+        "error",
+        `the roll-back is not complete and is tried again in the next round: ${describe(error)}`,
+      );
+    }
+    return undefined;
+  }
+
+  /**
+   * At once: the second move may have to wait for Consul, and the operator should not.
+   * @param { { key: string, from: string, to: string }} move @param {string} because @returns {void}
+   */
+  report({ key, from, to }, because) {
+    this.moves += 1;
+    this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
+    const facts = { key, from, to, because };
+    this.ledger.append("rollback", { ...facts, mode: this.settings.mode });
+    const next =
+      key === this.settings.keys.workerOwner
+        ? "Start the legacy worker now: nothing ingests until it runs."
+        : "Users land on legacy.";
+    this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, facts);
+  }
+
+  /** @returns {Promise<string | undefined>} @throws {Error} when the claims cannot be read */
+  async findObstacle() {
+    const { legacyHealthUrl, sources } = this.settings;
+    if (!legacyHealthUrl) return "legacy is retired";
+    const down = await checkEndpoint(legacyHealthUrl, sources.probeTimeoutMs).then(
+      () => undefined,
+      () => "legacy's API is down",
+    );
+    await this.observer.readClaims();
+    return this.observer.claims.conflict() ?? down;
+  }
+}
