@@ -232,3 +232,14 @@ test("API errors call for a rollback only when they outlast a data-plane outage"
   await advance(12, sample(true));
   expect(rollback.isCalledFor(trigger, samples)).toBe(true);
 });
+
+test.each([
+  ["ENOENT: connect ENOENT /secrets/api.sock", []],
+  ["GET of /v1/nodes answered 500", ["critical"]],
+])("with a revoked Consul token and %s, the pages are %j and the heartbeat is withheld", async (nomad, pages) => {
+  outages.observer.checks.consul = () => Promise.reject(new Error("GET of gvfx/worker-lease answered 403"));
+  outages.observer.checks.nomad = () => Promise.reject(new Error(nomad));
+  await advance(40);
+  expect(severities()).toEqual(pages);
+  expect(outages.blindSpot()).toBeDefined();
+});

@@ -6,6 +6,13 @@ import { Incident } from "./incident.mjs";
 /** Error ratios cover five minutes, so they outlast an outage by that much. */
 const AFTERMATH_MS = 360_000;
 
+/**
+ * A container can outlive its allocation when the engine crashes. Nomad then revokes its token, removes its socket and starts
+ * another guardian. This one would report healthy servers as down.
+ * @param {import("./observer.mjs").Observation["errors"]} errors @returns {boolean}
+ */
+const isOrphaned = ({ consul = "", nomad = "" }) => consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
+
 export class Outages {
   /**
    * @param {import("./observer.mjs").Observer} observer @param {import("./watch.mjs").Runtime} runtime
@@ -38,6 +45,7 @@ export class Outages {
   /** @returns {void} */
   evaluate() {
     const { latest: seen, claims } = this.observer;
+    if (isOrphaned(seen.errors)) return;
     const now = this.now();
     const state = { downtime: claims.inDowntime(), complete: this.observer.complete() };
     if (seen.owner !== undefined) this.trackLegacy(seen);
