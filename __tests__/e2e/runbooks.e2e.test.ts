@@ -51,6 +51,18 @@ async function writeVault(path: string, body: object = {}): Promise<string> {
   return text;
 }
 
+async function moveWorkerOffDataNode(operator: Operator): Promise<void> {
+  const [before] = await running(JOBS.worker);
+  if (before.NodeName === otherNode) return;
+  await operator.runAll([
+    `nomad node eligibility -disable ${before.NodeID}`,
+    `nomad alloc stop ${before.ID}`,
+    `nomad node eligibility -enable ${before.NodeID}`,
+  ]);
+  await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: otherNode }]));
+  await operator.awaitChecks([`${GVFX} lease status`], 90);
+}
+
 describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs the lab's tailnet`), "runbooks", () => {
   test("an undo with nothing to undo leaves no claim", async () => {
     const operator = await restoreOperator(LAB);
@@ -106,16 +118,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
   test("a node is lost with the worker, and returns", async () => {
     const operator = new Operator(LAB);
     const [find, worker, served, returns, check] = await operator.open(nodeLoss);
-    const [before] = await running(JOBS.worker);
-    if (before.NodeName !== otherNode) {
-      await operator.runAll([
-        `nomad node eligibility -disable ${before.NodeID}`,
-        `nomad alloc stop ${before.ID}`,
-        `nomad node eligibility -enable ${before.NodeID}`,
-      ]);
-      await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: otherNode }]));
-      await operator.awaitChecks(worker.look, 90);
-    }
+    await moveWorkerOffDataNode(operator);
     await gvfxLab("break", "kill", otherNode);
     try {
       await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: dataNode.name }]));
@@ -133,6 +136,27 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(returns.look, 180);
     await operator.follow(returns.otherwise[0], { on: otherNode });
     await operator.awaitChecks(check.look, 180);
+  });
+
+  test("a node is lost while its worker is being replaced", async () => {
+    const operator = new Operator(LAB);
+    const [find, worker, , returns] = await operator.open(nodeLoss);
+    await moveWorkerOffDataNode(operator);
+    const [old] = await running(JOBS.worker);
+    await gvfxLab("break", "kill", otherNode);
+    try {
+      // Before Nomad notices the loss, and as soon as it has a leader.
+      await operator.awaitChecks([`nomad node drain -enable -detach -ignore-system -yes ${old.NodeID}`], 30);
+      await eventually(90, async () => expect(await operator.runAll(find.look)).toContain("disconnected"));
+      expect(await allocations(JOBS.worker)).toContainEqual(
+        expect.objectContaining({ ID: old.ID, DesiredStatus: "stop", ClientStatus: "running" }),
+      );
+      await operator.follow(worker.otherwise[2], { values: { NODE_ID: old.NodeID } });
+      await eventually(90, async () => expect(await operator.runAll(worker.look)).toContain(dataNode.name));
+    } finally {
+      await gvfxLab("heal");
+    }
+    await operator.awaitChecks(returns.look, 180);
   });
 
   test("no quorum: the survivor becomes the only voter, and an app node and the witness are replaced", async () => {

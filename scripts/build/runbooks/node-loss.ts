@@ -38,6 +38,9 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         otherwise: [
           `Find out why it did not start: ${code(`${gvfx} why gvfx-worker`)}.`,
           "A worker on an unreachable node [stops itself](../worker.md) before its lease expires. You need not stop it.",
+          "If the node was lost during a drain or a deploy, a new allocation can stay `pending` for a day: it waits for the old one to confirm its stop. " +
+            `Remove the disconnected node, which rejoins when it returns: ${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ` +
+            `${code("nomad node status -verbose")} shows the ID.`,
         ],
       },
       {
