@@ -11,7 +11,7 @@ const REFUSED: Readonly<Record<string, string>> = {
 };
 
 /** The message, which says how to mend it: a stack trace would hide that. What the system refused is put into words. */
-export function told(error: unknown): string {
+export function formatError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path } = error as NodeJS.ErrnoException;
   if (!Object.hasOwn(REFUSED, code) || path === undefined || relative("", resolve(path)).startsWith(".."))

@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { SOURCES } from "../environments/place";
-import { STATUS } from "./command/status";
-import { instanceOfAdminKey } from "./data/convex/admin-key";
+import { EXIT } from "./command/exit-codes";
+import { instanceOfAdminKey } from "./systems/convex/admin-key";
 import { conformity } from "./data/convex/conformance";
-import type { ConvexAccess } from "./data/convex/convex-access";
+import type { ConvexAccess } from "./systems/convex/access";
 
 async function convex({ url, adminKey }: { readonly url: string; readonly adminKey: string }): Promise<number> {
   const key = adminKey.trim();
@@ -36,7 +36,7 @@ async function convex({ url, adminKey }: { readonly url: string; readonly adminK
   console.log(
     differences === 0 ? "It does what the platform asks of it." : `${differences} differ: do not move data to it.`,
   );
-  return differences === 0 ? STATUS.well : STATUS.notWell;
+  return differences === 0 ? EXIT.ok : EXIT.failed;
 }
 
 const program = new Command("conformance").description("whether a real program does what the platform asks of it");
@@ -49,7 +49,7 @@ program
   .action(async (flags: { readonly url: string; readonly adminKey: string }) => {
     process.exitCode = await convex(flags).catch((error: Error) => {
       console.error(error.message);
-      return STATUS.notDone;
+      return EXIT.error;
     });
   });
 void program.parseAsync();

@@ -1,8 +1,8 @@
 /** The operator's command line. Environment variables are read here and in the commands' entries only. */
 import { loadEnvironment } from "../environments/load";
-import { toItsEnd } from "./command/frame";
+import { runToCompletion } from "./command/exit";
 import { tolerateClosedOutput } from "./command/interrupt";
-import { gvfxProgram } from "./command/program";
+import { createProgram } from "./registry";
 
 tolerateClosedOutput();
-void toItsEnd(gvfxProgram(() => loadEnvironment(process.env.GVFX_ENV)).parseAsync());
+void runToCompletion(createProgram(() => loadEnvironment(process.env.GVFX_ENV)).parseAsync());

@@ -1,6 +1,7 @@
 /** What gvfx's commands share of how an operator's interrupt is taken. */
-import { ended, Failed } from "../../scripts/command/frame";
-import { Interrupted, interruptible, uninterrupted } from "../../scripts/command/interrupt";
+import { exitWithError } from "../../scripts/command/exit";
+import { ExitError, Interrupted } from "../../scripts/command/errors";
+import { withInterruptSignal, uninterrupted } from "../../scripts/command/interrupt";
 
 const listeners = () => process.listenerCount("SIGINT") + process.listenerCount("SIGTERM");
 
@@ -9,7 +10,7 @@ test.each(["SIGINT", "SIGTERM"] as const)(
   async (signal) => {
     const before = listeners();
     const told = jest.fn();
-    const seen = await interruptible(async (asked) => {
+    const seen = await withInterruptSignal(async (asked) => {
       process.emit(signal);
       process.emit("SIGINT");
       return asked.aborted;
@@ -20,7 +21,7 @@ test.each(["SIGINT", "SIGTERM"] as const)(
 
 test("work that fails leaves no listener either", async () => {
   const before = listeners();
-  await expect(interruptible(() => Promise.reject(new Error("by itself")))).rejects.toThrow("by itself");
+  await expect(withInterruptSignal(() => Promise.reject(new Error("by itself")))).rejects.toThrow("by itself");
   expect(listeners()).toBe(before);
 });
 
@@ -47,12 +48,12 @@ test("in steps: the one under way is brought to its end, no other begins, and th
 
 test.each<[string, Error, number]>([
   ["an interrupt", new Interrupted("interrupted"), 130],
-  ["what a command could not do", new Failed("not done", 2, undefined), 2],
+  ["what a command could not do", new ExitError("not done", 2, undefined), 2],
   ["a failure", new Error("failed"), 1],
 ])("the exit status of %s", (_what, error, status) => {
   const print = jest.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
-    ended(error);
+    exitWithError(error);
     expect([process.exitCode, print.mock.calls]).toEqual([status, [[`${error.message}\n`]]]);
   } finally {
     process.exitCode = undefined;

@@ -1,5 +1,5 @@
 /** What commands say on the process's own output. */
-import { sentenceALine, toErrors, toOutput } from "../../scripts/command/output";
+import { wrapSentences, writeStderr, writeStdout } from "../../scripts/command/output";
 
 const { GVFX_ENV } = process.env;
 afterEach(() => {
@@ -26,13 +26,13 @@ test.each([
   ["[   2 s] stopped; go on: gvfx rotate gossip", "[   2 s] stopped; go on: npm run gvfx -- rotate gossip"],
 ])("a command is named as it is typed here: %s", (text, typed) => {
   delete process.env.GVFX_ENV;
-  for (const by of [toOutput, toErrors]) expect(said(by, text)).toBe(`${typed}\n`);
+  for (const by of [writeStdout, writeStderr]) expect(said(by, text)).toBe(`${typed}\n`);
 });
 
 // A lab under another name has its own machines: its commands need the name too.
 test.each(["staging", "lab-legacy-on-server-1"])("with the environment that was asked for: %s", (name) => {
   process.env.GVFX_ENV = name;
-  expect(said(toErrors, "see: gvfx doctor (gvfx lab status)")).toBe(
+  expect(said(writeStderr, "see: gvfx doctor (gvfx lab status)")).toBe(
     `see: GVFX_ENV=${name} npm run gvfx -- doctor (GVFX_ENV=${name} npm run gvfx -- lab status)\n`,
   );
 });
@@ -41,7 +41,7 @@ test.each([{ mend: "see: gvfx doctor" }, [{ mend: "(gvfx why)" }], ["see: gvfx d
   "JSON is for programs, and stays as it is: %j",
   (value) => {
     for (const indent of [0, 2])
-      expect(said(toOutput, JSON.stringify(value, null, indent))).toBe(`${JSON.stringify(value, null, indent)}\n`);
+      expect(said(writeStdout, JSON.stringify(value, null, indent))).toBe(`${JSON.stringify(value, null, indent)}\n`);
   },
 );
 
@@ -56,5 +56,5 @@ describe("a reason is told a sentence a line", () => {
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
     ],
-  ])("%s", (_, text, told) => expect(sentenceALine(text)).toBe(told));
+  ])("%s", (_, text, told) => expect(wrapSentences(text)).toBe(told));
 });

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { production } from "../../environments/example";
 import { answersItself } from "../../scripts/build/docs/reference-commands";
-import { gvfxProgram } from "../../scripts/command/program";
-import { nameOf } from "../../scripts/command/status";
+import { createProgram } from "../../scripts/registry";
+import { commandPath } from "../../scripts/command/invocation";
 import { somebodys } from "../environments/somebody";
 import { environment } from "../jobs/worked-example";
 import type { Outcome } from "./offline-cli";
@@ -58,12 +58,12 @@ const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill
 const OTHER_ENDING = /^(doctor|lab|review|hcp|data validate)\b/;
 
 const namesBelow = (command: Command): string[] => [
-  ...(command.parent && (command.commands.length === 0 || answersItself(command)) ? [nameOf(command)] : []),
+  ...(command.parent && (command.commands.length === 0 || answersItself(command)) ? [commandPath(command)] : []),
   ...command.commands.flatMap(namesBelow),
 ];
 
 test("every command refuses the example before it connects or starts a program", () => {
-  const lines = namesBelow(gvfxProgram(() => environment))
+  const lines = namesBelow(createProgram(() => environment))
     .filter((name) => !NOT_RUN.includes(name))
     .map((name) => `${name} ${ARGUMENTS[name] ?? ""}`.trim());
   const outcomes = runOffline(production, lines);

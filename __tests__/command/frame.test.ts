@@ -1,30 +1,33 @@
 /** The frame around every command. */
 import { Command } from "commander";
-import { framed, Refusal, toItsEnd, type Handler, type Manners } from "../../scripts/command/frame";
-import { gvfxProgram } from "../../scripts/command/program";
-import { STATUS, nameOf, statusOfFailure } from "../../scripts/command/status";
+import { createActionFactory, type Handler, type CommandOptions } from "../../scripts/systems/command-context";
+import { runToCompletion } from "../../scripts/command/exit";
+import { UserError } from "../../scripts/command/errors";
+import { createProgram } from "../../scripts/registry";
+import { declareExitCodes, EXIT, readExitCodes } from "../../scripts/command/exit-codes";
+import { commandPath } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
 import { parsed } from "./parsed";
 
 afterEach(() => void (process.exitCode = undefined));
 
-async function run(handler: Handler<[]>, args: string[] = [], manners: Manners = {}, name = "restore") {
+async function run(handler: Handler<[]>, args: string[] = [], manners: CommandOptions = {}, codes = {}) {
   const [written, complained]: [string[], string[]] = [[], []];
-  const surroundings = {
+  const io = {
     write: (text: string) => void written.push(text),
-    complain: (text: string) => void complained.push(text),
+    logError: (text: string) => void complained.push(text),
   };
-  const command = new Command(name)
+  const command = declareExitCodes(new Command("restore"), codes)
     .option("--json", "", false)
-    .action(framed(() => environment, surroundings, manners)(handler));
-  await parsed(command, args, surroundings.complain);
+    .action(createActionFactory(() => environment, io, manners)(handler));
+  await parsed(command, args, io.logError);
   return { status: process.exitCode, written: written.join("\n"), complained: complained.join("\n") };
 }
 
 test("an answer is for people, or with --json for programs; what is done meanwhile is then silent", async () => {
-  const handler: Handler<[]> = ({ env, answer, say }) => {
+  const handler: Handler<[]> = ({ env, printResult, say }) => {
     say("looks");
-    answer({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
+    printResult({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
   };
   expect(await run(handler)).toEqual({ status: 0, written: "all is well", complained: "looks" });
   const { written, complained } = await run(handler, ["--json"]);
@@ -35,14 +38,14 @@ test("statuses: what it says itself, what was refused, what could not be done", 
   const failing = (error: Error) => (): never => {
     throw error;
   };
-  expect(await run(() => STATUS.inconclusive)).toMatchObject({ status: 3 });
-  expect(await run(failing(new Refusal("not now")))).toMatchObject({ status: 1, complained: "not now" });
+  expect(await run(() => EXIT.inconclusive)).toMatchObject({ status: 3 });
+  expect(await run(failing(new UserError("not now")))).toMatchObject({ status: 1, complained: "not now" });
   expect(await run(failing(new Error("no route")))).toMatchObject({ status: 2, complained: "no route" });
-  expect(await run(failing(new Error("no route")), [], {}, "images")).toMatchObject({ status: 1 });
+  expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
 });
 
 test("an interrupt: heard at once, and told as what it left", async () => {
-  const interrupt = { heard: () => "stops at the next safe point", left: "nothing was changed" };
+  const interrupt = { notice: () => "stops at the next safe point", result: "nothing was changed" };
   const seen = await run(
     async ({ signal }) => {
       process.emit("SIGINT");
@@ -61,10 +64,11 @@ test("an interrupt: heard at once, and told as what it left", async () => {
 test("what could not be done ends with 2, but for commands that were released otherwise", () => {
   const ofOne: string[] = [];
   const walk = (command: Command): void => {
-    if (command.commands.length === 0 && statusOfFailure(command) === 1) ofOne.push(nameOf(command).split(" ")[0]);
+    if (command.commands.length === 0 && readExitCodes(command).onError === 1)
+      ofOne.push(commandPath(command).split(" ")[0]);
     command.commands.forEach(walk);
   };
-  walk(gvfxProgram(() => environment));
+  walk(createProgram(() => environment));
   expect([...new Set(ofOne)].sort()).toEqual(
     ["authority deploy diff docs doctor drill hcp images lab preview render review rotate why"][0].split(" "),
   );
@@ -72,11 +76,11 @@ test("what could not be done ends with 2, but for commands that were released ot
 
 test("a command that Node leaves before its end has failed; one that has ended has not", async () => {
   const said: string[] = [];
-  void toItsEnd(new Promise(() => undefined), (text) => void said.push(text));
+  void runToCompletion(new Promise(() => undefined), (text) => void said.push(text));
   process.emit("beforeExit", 0);
   expect([said, process.exitCode]).toEqual([[expect.stringContaining("stopped before its work was done")], 1]);
   process.exitCode = undefined;
-  await toItsEnd(Promise.resolve());
+  await runToCompletion(Promise.resolve());
   process.emit("beforeExit", 0);
   expect(process.exitCode).toBeUndefined();
 });

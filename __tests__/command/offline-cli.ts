@@ -8,7 +8,7 @@ import dns from "node:dns";
 import { writeFileSync } from "node:fs";
 import net from "node:net";
 import { loadEnvironment } from "../../environments/load";
-import { gvfxProgram } from "../../scripts/command/program";
+import { createProgram } from "../../scripts/registry";
 
 export interface Outcome {
   /** Connections and programs that the doubles refused. */
@@ -49,7 +49,7 @@ async function main(lines: readonly string[], output: string): Promise<void> {
     const error = await new Promise((resolve) => {
       // An unguarded command may retry for minutes.
       onAttempt = () => resolve(undefined);
-      gvfxProgram(() => environment)
+      createProgram(() => environment)
         .parseAsync(line.split(" "), { from: "user" })
         .then(resolve, resolve);
     });

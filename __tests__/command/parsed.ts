@@ -1,17 +1,18 @@
 /** A command as gvfx runs it: what it throws is said, and decides the exit status. */
 import { Command } from "commander";
-import { ended, Failed } from "../../scripts/command/frame";
+import { exitWithError } from "../../scripts/command/exit";
+import { ExitError } from "../../scripts/command/errors";
 
 export async function parsed(
   command: Command,
   args: readonly string[],
-  complain: (text: string) => void,
+  logError: (text: string) => void,
 ): Promise<void> {
   // Under gvfx, as in earnest: by its name a command knows with what it ends.
   const [program, typed] = command.name() === "" ? [command, args] : [gvfx(command), [command.name(), ...args]];
   await program.parseAsync([...typed], { from: "user" }).catch((error: unknown) => {
-    if (!(error instanceof Failed)) throw error;
-    ended(error, complain);
+    if (!(error instanceof ExitError)) throw error;
+    exitWithError(error, logError);
   });
 }
 

@@ -1,6 +1,6 @@
 /** What gvfx's help offered at the release, commit 10bdb83, is there. */
 import type { Command } from "commander";
-import { gvfxProgram } from "../../scripts/command/program";
+import { createProgram } from "../../scripts/registry";
 import released from "./released.json";
 
 const offered = new Map<string, readonly string[]>();
@@ -12,7 +12,7 @@ const walk = (command: Command, path: string): void => {
   for (const sub of command.commands) walk(sub, `${path} ${sub.name()}`.trim());
 };
 walk(
-  gvfxProgram(() => {
+  createProgram(() => {
     throw new Error("no command needs an environment before it runs");
   }),
   "",

@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { answersItself } from "../../scripts/build/docs/reference-commands";
-import { gvfxProgram } from "../../scripts/command/program";
-import { nameOf } from "../../scripts/command/status";
+import { createProgram } from "../../scripts/registry";
+import { commandPath } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
 import { scenesOf, transcriptOf, TRANSCRIPTS } from "./transcript";
 
@@ -18,10 +18,10 @@ const OF_REAL_MACHINES: readonly string[] = [
 
 const names: string[] = [];
 const walk = (command: Command): void => {
-  if (command.parent && (command.commands.length === 0 || answersItself(command))) names.push(nameOf(command));
+  if (command.parent && (command.commands.length === 0 || answersItself(command))) names.push(commandPath(command));
   command.commands.forEach(walk);
 };
-walk(gvfxProgram(() => environment));
+walk(createProgram(() => environment));
 
 test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))("gvfx %s", (name) => {
   expect(existsSync(transcriptOf(name))).toBe(true);

@@ -5,11 +5,11 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
-import { tellingWaits } from "../../scripts/deploy/hcp/waiting";
+import { reportRunWaits } from "../../scripts/systems/terraform/run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
-import { claimsOf } from "../../scripts/procedure/claimed";
-import { doorTo } from "../../scripts/systems/doors";
+import { openClaims } from "../../scripts/procedure/open-claims";
+import { connect } from "../../scripts/systems/connect";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { ConsulDouble, TOKEN } from "../worker/consul-double";
@@ -22,7 +22,7 @@ const home = process.cwd();
 let folder: string;
 let consul: ConsulDouble;
 const withConsul = () => ({ CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url });
-const claims = () => claimsOf(doorTo(environment, withConsul(), () => ""));
+const claims = () => openClaims(connect(environment, withConsul(), () => ""));
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   folder = mkdtempSync(join(tmpdir(), "gvfx-deploy-"));
@@ -100,17 +100,17 @@ async function deploy(
   } as unknown as Terraform;
   process.exitCode = undefined;
   const ask = answer === undefined ? undefined : async (question: string) => (written.push(question), answer);
-  const complain = (text: string): void => void complained.push(text);
+  const logError = (text: string): void => void complained.push(text);
   const command = deployCommand(() => environment, {
     variables,
     write: (text) => written.push(text),
-    complain,
+    logError,
     ask,
     terraform: () => terraform,
     synthesize: async () => ({ stacks: STACKS, held: 7 }),
     lackedSecrets: async () => lacked,
   });
-  await parsed(command, args, complain);
+  await parsed(command, args, logError);
   const status = process.exitCode;
   process.exitCode = undefined;
   return { did, status, written: written.join("\n"), complained: complained.join("\n") };
@@ -143,7 +143,7 @@ test("while a restore in place has not ended, its jobs are not deployed", async 
   const restore = await claims().take("restore", "restore");
   const plans = { app: NAMESPACE, foundation: NAMESPACE };
   expect(await deploys("during a restore", ["app", "--yes"], { plans })).toEqual([]);
-  await restore.rest();
+  await restore.suspend();
   expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toEqual([]);
   expect((await deploy(["foundation", "--yes"], { plans })).did).toEqual(["apply foundation.tfplan"]);
   await restore.release();
@@ -224,7 +224,7 @@ test("Ctrl-C: what is under way comes to its end, and the next stack is not begu
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
 test("why a run in HCP Terraform waits is said each time that Terraform says so, with where to look", async () => {
   const applying: World["applying"] = async (stack, say) => {
-    const waits = tellingWaits(stack, say);
+    const waits = reportRunWaits(stack, say);
     for (const line of [
       "Waiting for the plan to start...",
       "To view this run in a browser, visit:",

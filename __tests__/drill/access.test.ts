@@ -1,6 +1,5 @@
 /** Who is tried from where, what the policy says of it, and how a connection is told from a denied one. */
-import { createServer } from "node:net";
-import type { AddressInfo } from "node:net";
+import { createServer, type AddressInfo } from "node:net";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
 import { drillCommand } from "../../scripts/drill/command";
@@ -8,7 +7,7 @@ import { loadEnvironment } from "../../environments/load";
 import { attemptsOf, triedPorts } from "../../scripts/drill/access/attempts";
 import { reachedFrom } from "../../scripts/drill/access/connections";
 import { run } from "../../scripts/systems/run";
-import type { Vantage } from "../../scripts/systems/door";
+import type { ProbeHost } from "../../scripts/systems/connection";
 import { expectTranscript } from "../command/transcript";
 import { parsed } from "../command/parsed";
 import { PRODUCTION } from "../tailnet/stack";
@@ -47,7 +46,7 @@ test("others' machines are not tried among themselves, and ports that nobody gra
 
 describe("the command", () => {
   /** One that reaches what it is told to. */
-  const vantage = (name: string, known: string, reached: readonly string[]): Vantage => ({
+  const vantage = (name: string, known: string, reached: readonly string[]): ProbeHost => ({
     name,
     address: "",
     known: [known],
@@ -56,14 +55,14 @@ describe("the command", () => {
         reached.includes(target) ? `reached ${target}` : `silent ${target}`,
       ),
   });
-  async function call(name: string, vantages: readonly Vantage[]) {
+  async function call(name: string, probeHosts: readonly ProbeHost[]) {
     const [written, complained]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
       variables: { GVFX_ENV: name },
       write: (text) => written.push(text),
-      complain: (text) => complained.push(text),
-      vantages: () => vantages,
+      logError: (text) => complained.push(text),
+      probeHosts: () => probeHosts,
     });
     try {
       await parsed(command, ["access"], (text) => complained.push(text));
@@ -110,7 +109,7 @@ describe("the command", () => {
 
 describe("connections", () => {
   const none = new AbortController().signal;
-  const here: Vantage = {
+  const here: ProbeHost = {
     name: "here",
     address: "",
     known: [],

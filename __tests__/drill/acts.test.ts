@@ -8,7 +8,7 @@ import { plainJob } from "../../scripts/drill/job-variants";
 import { LabActs } from "../../scripts/drill/lab-acts";
 import { LabFaults } from "../../scripts/drill/lab-faults";
 import { Refused, type NomadOperator, type RegisteredJob } from "../../scripts/systems/nomad/operator";
-import { Interrupted } from "../../scripts/drill/scene";
+import { Interrupted } from "../../scripts/command/errors";
 import { giveBack } from "../../scripts/drill/give-back";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
 import { Breaker } from "../../scripts/lab/break/breaker";

@@ -186,7 +186,7 @@ describe("the command", () => {
     const command = drillCommand({
       variables: { CI: "1" },
       write: (text) => written.push(text),
-      complain: (text) => complained.push(text),
+      logError: (text) => complained.push(text),
       terminal: false,
       drill: done,
     });

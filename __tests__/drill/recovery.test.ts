@@ -218,7 +218,7 @@ describe("the command", () => {
     const command = drillCommand({
       variables: { GVFX_ENV: "lab" },
       write: (text) => written.push(text),
-      complain: (text) => complained.push(text),
+      logError: (text) => complained.push(text),
       recovery: async () => ({
         scene: Object.assign(new LabDouble(comesBackAfterMs), lab),
         close: async () => void closed.push(true),

@@ -4,7 +4,7 @@ import type { DrillCase } from "../../scripts/drill/case";
 import { CASES, HAND_OVER, NODE_LOST } from "../../scripts/drill/cases";
 import { passed } from "../../scripts/drill/result";
 import { runCase, REPLACED_WITHIN, WELL_WITHIN } from "../../scripts/drill/run-case";
-import { Interrupted } from "../../scripts/drill/scene";
+import { Interrupted } from "../../scripts/command/errors";
 import { SceneDouble } from "./scene-double";
 
 const killed: DrillCase = {

@@ -2,7 +2,8 @@
 import type { Duration } from "../../contracts/units";
 import type { Given, Step } from "../../scripts/drill/case";
 import type { Duplicates, Stretch } from "../../scripts/drill/result";
-import { Interrupted, type Evidence, type Mark, type Running, type Scene } from "../../scripts/drill/scene";
+import type { Evidence, Mark, Running, Scene } from "../../scripts/drill/scene";
+import { Interrupted } from "../../scripts/command/errors";
 
 export const NO_DUPLICATES: Duplicates = {
   orders: 0,

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { cpus } from "node:os";
 import { Duration } from "../../contracts/units";
 import { startLoad } from "../../scripts/lab/load/generator";
-import { until } from "../../scripts/procedure/until";
+import { pollUntil } from "../../scripts/command/poll";
 import { describeUnless } from "../systems/terraform/terraform";
 import { labMissing } from "./lab-fixture";
 
@@ -23,7 +23,7 @@ const REST = Duration.minutes(3);
 
 /** For the setup before all tests, which the files' processes inherit from. @param url of a gateway */
 export async function findCarriedRate(url: string): Promise<void> {
-  await until(
+  await pollUntil(
     () => idleDuring(pause(5_000)),
     (idle) => idle >= AT_REST_SHARE,
     { ms: REST.milliseconds, everyMs: 0 },

@@ -5,8 +5,8 @@ import { JOBS } from "../../contracts/services";
 import type { IngestionRun } from "../../lab/doubles/backend/count";
 import { loadEnvironment } from "../../environments/load";
 import { labAccess, type Endpoint, type LabAccess } from "../../scripts/systems/lab/credentials";
-import { request, type Answer } from "../../scripts/systems/http";
-import { run, type Finished } from "../../scripts/systems/run";
+import { request, type HttpResponse } from "../../scripts/systems/http";
+import { run, type RunResult } from "../../scripts/systems/run";
 
 /** What GVFX_ENV says of the lab that the tests run on; the setup before all tests chooses it. */
 export const LAB = process.env.GVFX_E2E_LAB ?? "lab";
@@ -88,7 +88,7 @@ export async function gvfxData(
   args: readonly string[],
   accept: readonly number[] = [0],
   name = LAB,
-): Promise<Finished & { readonly said: string }> {
+): Promise<RunResult & { readonly said: string }> {
   const lines: string[] = [];
   const finished = await run(process.execPath, ["scripts/gvfx.mjs", "data", ...args], {
     env: { ...GVFX_LAB, GVFX_ENV: name },
@@ -99,7 +99,7 @@ export async function gvfxData(
 }
 
 /** Runs `gvfx lab ...`; its output is in the error when it fails. */
-export function gvfxLab(...args: string[]): Promise<Finished> {
+export function gvfxLab(...args: string[]): Promise<RunResult> {
   return run(process.execPath, ["scripts/gvfx.mjs", "lab", ...args], { env: GVFX_LAB });
 }
 
@@ -170,7 +170,7 @@ export async function askNomad(
     readonly method?: "GET" | "POST" | "PUT";
     readonly body?: unknown;
   } = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { nomad } = access();
   return request(nomad.address + path, {
     ca: nomad.caPem,
@@ -221,7 +221,7 @@ export async function setJobStopped(job: string, Stop: boolean): Promise<void> {
 export async function askConsul(
   path: string,
   options: { readonly token?: string; readonly body?: string; readonly method?: "GET" | "PUT" } = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { consul } = access();
   const token = options.token ?? consul.token;
   return request(consul.address + path, {
@@ -233,7 +233,7 @@ export async function askConsul(
 }
 
 /** Runs commands of the legacy checkout, as its login user. */
-export function onLegacy(...commands: string[]): Promise<Finished> {
+export function onLegacy(...commands: string[]): Promise<RunResult> {
   const { checkout, host } = environment.legacy;
   return inMachine("legacy", "runuser", "-l", host.ssh.user, "-c", ["cd " + checkout, ...commands].join(" && "));
 }
@@ -242,12 +242,12 @@ export function onLegacy(...commands: string[]): Promise<Finished> {
 export const OPERATOR = lab.tailnet ? "operator" : "device";
 
 /** Runs a program in a machine's container. */
-export function inMachine(machine: string, ...command: string[]): Promise<Finished> {
+export function inMachine(machine: string, ...command: string[]): Promise<RunResult> {
   return run("docker", ["exec", `gvfx-lab-${machine}`, ...command]);
 }
 
 /** Runs a program in the container of a job's task, by the engine inside its node. */
-export async function inTask(job: string, task: string, ...command: string[]): Promise<Finished> {
+export async function inTask(job: string, task: string, ...command: string[]): Promise<RunResult> {
   const [allocation] = await running(job);
   if (!allocation) throw new Error(`${job} has no running allocation`);
   return inMachine(allocation.NodeName, "docker", "exec", `${task}-${allocation.ID}`, ...command);

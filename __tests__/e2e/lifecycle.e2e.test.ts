@@ -10,7 +10,7 @@ import { overlapsOf } from "../../scripts/drill/analysis-intervals";
 import type { Stretch } from "../../scripts/drill/result";
 import type { CutoverStatus } from "../../scripts/migration/cutover/text";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
-import { until } from "../../scripts/procedure/until";
+import { pollUntil } from "../../scripts/command/poll";
 import { run, type RunOptions } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
@@ -123,7 +123,7 @@ const sideOf = ({ node }: Stretch) => (node === "legacy" ? "legacy" : "nomad");
 async function expectOneWorker(side: "legacy" | "nomad", down?: string): Promise<void> {
   await ticks().read(down);
   const since = ticks().clock.now();
-  const stretches = await until(
+  const stretches = await pollUntil(
     () => ticks().read(down),
     (all) => all.some(({ to }) => to > since + 1_000),
     { ms: RECOVER_WITHIN_S * 1_000, everyMs: 2_000 },

@@ -9,7 +9,7 @@ import { duplicateRuns, overlaps } from "../../lab/doubles/backend/count";
 import { JOBS, jobsOf, type JobName } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { LabRegistry } from "../../scripts/lab/registry";
-import { sshEntrances, writeSshLogin } from "../../scripts/systems/lab/ssh-login";
+import { listSshEndpoints, writeSshLogin } from "../../scripts/systems/lab/ssh-login";
 import { LabSecrets } from "../../scripts/lab/secrets";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import type { GiveResult } from "../../scripts/worker/give";
@@ -209,7 +209,7 @@ describeUnless(labMissing(), "the lab", () => {
 
   test("the legacy host answers by SSH with its pinned key, and runs what was started by hand, but for the worker, which is Nomad's", async () => {
     const options = writeSshLogin(environment, lab, access());
-    const legacy = sshEntrances(environment, lab).find(({ machine }) => machine === "legacy")!;
+    const legacy = listSshEndpoints(environment, lab).find(({ machine }) => machine === "legacy")!;
     const { output } = await run("ssh", [
       ...options,
       "-o",

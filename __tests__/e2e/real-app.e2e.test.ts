@@ -7,7 +7,7 @@ import { sectionsOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptance } from "../../scripts/health/acceptance/result";
 import { sectionChecks } from "../../scripts/health/acceptance/sections";
 import { appSourceOf, builtImages } from "../../scripts/lab/app-source";
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { CHROMIUM, launchChromium } from "../deploy/preview/chromium";
@@ -91,7 +91,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   });
 
   test("sections fails for a catalog that the image was not built with", async () => {
-    const options = await sectionsOptions(doorTo(environment, {}), "open");
+    const options = await sectionsOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = sectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
     const checked = await runAcceptance(routes, new AbortController().signal);

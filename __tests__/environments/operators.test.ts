@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
-import { readSynthesized } from "../../scripts/deploy/preview/synthesized";
+import { readSynthesized } from "../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../synth";
 
 test.each(["production", "staging"])("%s makes four stacks that keep every rule", (name) => {

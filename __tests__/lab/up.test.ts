@@ -8,7 +8,7 @@ import { run, RunFailed } from "../../scripts/systems/run";
 import { labSecrets } from "../../scripts/lab/secrets";
 import { runSteps, type Steps } from "../../scripts/lab/steps";
 import { partsTable } from "../../scripts/lab/up";
-import { labOf } from "../../scripts/systems/doors";
+import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/worked-example";
 
 const environment = loadEnvironment("lab");
@@ -156,7 +156,7 @@ describe("the real app", () => {
 });
 
 test("another environment is no lab", () => {
-  expect(() => labOf(production)).toThrow(/"production"/);
+  expect(() => requireLab(production)).toThrow(/"production"/);
 });
 
 test("timings are a Markdown table", () => {

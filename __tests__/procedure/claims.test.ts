@@ -1,7 +1,7 @@
 /** Two procedures at once: which is refused, what it is told, and how a claim ends. */
 import { install } from "@sinonjs/fake-timers";
 import { Duration } from "../../contracts/units";
-import { Refusal } from "../../scripts/command/frame";
+import { UserError } from "../../scripts/command/errors";
 import { claimsIn, KEY, MemoryKv } from "./memory-kv";
 
 let kv: MemoryKv;
@@ -11,7 +11,7 @@ const other = () => claimsIn(kv, "ben@desk");
 
 test("a half-done procedure keeps others away after its process has ended; an operator who resumes it gets the claim again", async () => {
   const held = await claimsIn(kv).take("data-move", "m1");
-  await held.rest();
+  await held.suspend();
   await expect(other().take("give-nomad")).rejects.toThrow(
     new RegExp(
       ` anna@laptop, .*2026-02-01 12:00 UTC.*\n.*: gvfx data move --resume\n.*: gvfx data move undo\n.*CONVEX_URL.*: consul kv delete ${KEY}$`,
@@ -46,8 +46,8 @@ test("work that has no lock of its own is gone on with only once nobody is at it
     ...kv,
     read: async () => ((kv.value = kv.value!.replace(/"beat":\d+/, `"beat":${++beat}`)), kv.read()),
   };
-  await expect(claimsIn(beating, "ben@desk").take("restore", "restore", false)).rejects.toThrow(Refusal);
-  await held.rest();
+  await expect(claimsIn(beating, "ben@desk").take("restore", "restore", false)).rejects.toThrow(UserError);
+  await held.suspend();
   await (await other().take("restore", "restore", false)).release();
   expect(kv.value).toBeUndefined();
 });
@@ -59,7 +59,7 @@ test("of two that take it at once one gets it", async () => {
 
 test("what mends a gate may be done while a cutover stands still", async () => {
   const held = await claimsIn(kv).take("cutover", "cutover");
-  await held.rest();
+  await held.suspend();
   for (const kind of ["backfill", "restart", "restore"] as const) await (await other().take(kind)).release();
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover" }]);
 });
@@ -93,7 +93,7 @@ describe("downtime", () => {
   const stored = async () => (await other().all())[0];
   const downtime = { step: "stop", until: "2026-02-01T12:05:00.000Z" };
 
-  test.each(["endDowntime", "rest"] as const)("survives another client's write, and %s clears it", async (end) => {
+  test.each(["endDowntime", "suspend"] as const)("survives another client's write, and %s clears it", async (end) => {
     const held = await claimsIn(kv).take("cutover", "cutover");
     await held.beginDowntime("stop", Duration.minutes(5));
     await (await other().take("backfill")).release();
@@ -104,7 +104,7 @@ describe("downtime", () => {
 
   test("does not wake a resting claim", async () => {
     const held = await claimsIn(kv).take("cutover", "cutover");
-    await held.rest();
+    await held.suspend();
     await held.beginDowntime("stop", Duration.minutes(5));
     expect(await stored()).toMatchObject({ beat: null });
   });
@@ -141,7 +141,7 @@ test.each([
 test("a command that changed nothing leaves the claims as it found them", async () => {
   await (await other().take("restore", "restore")).abandon();
   expect(kv.value).toBeUndefined();
-  await (await claimsIn(kv).take("restore", "restore")).rest({ deployable: ["data-plane"] });
+  await (await claimsIn(kv).take("restore", "restore")).suspend({ deployable: ["data-plane"] });
   const before = await other().all();
   await (await other().take("restore", "restore")).abandon();
   expect(await other().all()).toEqual(before);
@@ -152,25 +152,25 @@ describe("a deploy", () => {
     "runs beside a %s only while it rests",
     async (kind) => {
       const held = await claimsIn(kv).take(kind);
-      await expect(besideRunning().takeForDeploy(["foundation"])).rejects.toThrow(Refusal);
-      await held.rest();
+      await expect(besideRunning().takeForDeploy(["foundation"])).rejects.toThrow(UserError);
+      await held.suspend();
       await (await other().takeForDeploy(["foundation"])).release();
       expect(await other().all()).toMatchObject([{ kind }]);
     },
   );
 
   test("starts only the jobs that a restore allows, until that restore is resumed", async () => {
-    await (await claimsIn(kv).take("restore", "restore")).rest({ deployable: ["data-plane"] });
+    await (await claimsIn(kv).take("restore", "restore")).suspend({ deployable: ["data-plane"] });
     await (await other().takeForDeploy(["data-plane"])).release();
-    await expect(other().takeForDeploy(["app"])).rejects.toThrow(Refusal);
-    await (await claimsIn(kv).take("restore", "restore")).rest();
-    await expect(other().takeForDeploy(["data-plane"])).rejects.toThrow(Refusal);
+    await expect(other().takeForDeploy(["app"])).rejects.toThrow(UserError);
+    await (await claimsIn(kv).take("restore", "restore")).suspend();
+    await expect(other().takeForDeploy(["data-plane"])).rejects.toThrow(UserError);
   });
 
   test("blocks other procedures, but not the way back to legacy", async () => {
     await claimsIn(kv).takeForDeploy(["app"]);
     for (const kind of ["restore", "cutover", "data-move", "deploy", "restart", "give-nomad"] as const)
-      await expect(besideRunning().take(kind)).rejects.toThrow(Refusal);
+      await expect(besideRunning().take(kind)).rejects.toThrow(UserError);
     for (const kind of ["roll-back", "give-legacy"] as const) await (await besideRunning().take(kind)).release();
   });
 });

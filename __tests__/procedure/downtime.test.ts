@@ -3,8 +3,8 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { trackDowntime } from "../../scripts/deploy/claim";
 import { withDowntime } from "../../scripts/keys/secrets/restart-downtime";
-import type { Held } from "../../scripts/procedure/claims";
-import { doorTo } from "../../scripts/systems/doors";
+import type { HeldClaim } from "../../scripts/procedure/claims";
+import { connect } from "../../scripts/systems/connect";
 import { giveWorker } from "../../scripts/worker/give";
 import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
 import { Operator } from "../worker/operator";
@@ -12,13 +12,13 @@ import { Operator } from "../worker/operator";
 let events: string[];
 beforeEach(() => (events = []));
 const record = async (event: string): Promise<void> => void events.push(event);
-const held: Held = {
+const held: HeldClaim = {
   lost: new AbortController().signal,
   beginDowntime: (step, atMost) => record(`${step}: ${atMost.seconds} s`),
   endDowntime: () => record("end"),
   release: () => record("release"),
   abandon: () => record("abandon"),
-  rest: () => record("rest"),
+  suspend: () => record("rest"),
 };
 
 test("a deploy declares it from the first singleton's restart to the end of the last", () => {
@@ -59,7 +59,7 @@ test.each([
   [["process 12"], ["release"]],
 ])("a hand-over declares it only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
   const operator = await new Operator().start();
-  await giveWorker(leaseAccess(doorTo(operator.env, operator.variables, () => "ca")).sources, "nomad", {
+  await giveWorker(leaseAccess(connect(operator.env, operator.variables, () => "ca")).sources, "nomad", {
     commands: leaseCommands(operator.env),
     legacyWorkerStopped: true,
     timeout: Duration.ms(1),

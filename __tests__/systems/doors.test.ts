@@ -1,14 +1,14 @@
 /** Where each door leads to what an environment names by its tailnet address. */
 import { loadEnvironment } from "../../environments/load";
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 
 test("an operator reaches an address there, and a lab's where it is published", () => {
-  expect(doorTo(loadEnvironment("production"), {}).reach("100.64.0.31:8200")).toBe("100.64.0.31:8200");
-  const { reach } = doorTo(loadEnvironment("lab"), {});
+  expect(connect(loadEnvironment("production"), {}).reach("100.64.0.31:8200")).toBe("100.64.0.31:8200");
+  const { reach } = connect(loadEnvironment("lab"), {});
   expect(reach("100.127.0.31:8200")).toBe("127.0.0.1:18200");
   expect(reach("vault.example.com:8200")).toBe("vault.example.com:8200");
 });
 
 test("a port that a lab does not publish leads nowhere: beyond the lab, the address is another machine's", () => {
-  expect(() => doorTo(loadEnvironment("lab"), {}).reach("100.127.0.11:5432")).toThrow(/port 5432 of server-1; add it/);
+  expect(() => connect(loadEnvironment("lab"), {}).reach("100.127.0.11:5432")).toThrow(/port 5432 of server-1; add it/);
 });

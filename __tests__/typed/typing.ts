@@ -2,7 +2,7 @@
 import type { Command, CommanderError } from "commander";
 import { loadEnvironment } from "../../environments/load";
 import { scripts } from "../../package.json";
-import { gvfxProgram } from "../../scripts/command/program";
+import { createProgram } from "../../scripts/registry";
 import { wordsOf, type WrittenCommand } from "./commands";
 
 /** What stands for <any> or ‹any› value: the first that the command line takes. */
@@ -11,7 +11,7 @@ const VALUES = ["gvfx-api", "nomad", "app", "production", "30s", "7", "certifica
 const INCOMPLETE = "incomplete: ";
 const OPEN = /‹([^›]*)›|<([^<>]*)>/;
 
-const program = gvfxProgram(() => loadEnvironment());
+const program = createProgram(() => loadEnvironment());
 doNothing(program);
 
 function doNothing(command: Command): void {

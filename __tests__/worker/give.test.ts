@@ -1,10 +1,10 @@
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
 import { LeaseConsul } from "../../scripts/worker/consul";
 import { giveWorker, type GiveOptions } from "../../scripts/worker/give";
-import type { Side } from "../../scripts/worker/sources";
+import type { Side } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { Operator } from "./operator";
 import { environment as production } from "../jobs/worked-example";
@@ -22,7 +22,7 @@ afterEach(() => consul.close());
 /** Gives, with a clock that only waiting moves; `script` says what happens at which wait. */
 async function give(to: Side, script: Readonly<Record<number, () => void>> = {}, options: Partial<GiveOptions> = {}) {
   const { sources } = leaseAccess(
-    doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+    connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const said: string[] = [];
   let time = 0;
@@ -161,7 +161,7 @@ test("a Consul that stays away is told at the end, with the owner as it is known
 
 test("an answer that was lost after the change was made: the key says that it was", async () => {
   const { sources } = leaseAccess(
-    doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+    connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const lost = {
     ...sources,

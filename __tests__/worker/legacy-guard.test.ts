@@ -1,9 +1,9 @@
 /** A legacy worker that was started by hand is unknown to the lease: Nomad is not given the worker beside it. */
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
 import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
-import type { Side } from "../../scripts/worker/sources";
+import type { Side } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { loadGive } from "./give-source";
 import { Operator } from "./operator";
@@ -42,7 +42,7 @@ function look(): void {
 
 async function give(to: Side, legacyWorkerStopped: boolean, giveWorker = giveAsItIs, signal?: AbortSignal) {
   const { sources } = leaseAccess(
-    doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+    connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;
   const result = await giveWorker(sources, to, {

@@ -55,7 +55,7 @@ export class Operator {
       variables: this.variables,
       readFile: () => "authority",
       write: say,
-      complain: say,
+      logError: say,
     });
     await parsed(new Command().addCommand(command), ["lease", "give", ...args], say);
     return { said: said.join("\n"), code: process.exitCode };

@@ -32,7 +32,7 @@ async function lease(
     unleased: async () => unleased,
     variables,
     write: (text) => void written.push(text),
-    complain: (text) => void complaints.push(text),
+    logError: (text) => void complaints.push(text),
   });
   await parsed(new Command().addCommand(command), ["lease", ...args], (text) => void complaints.push(text));
   const said = written.join("\n");

@@ -1,4 +1,4 @@
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { leaseAccess } from "../../scripts/worker/lease-access";
 import type { LeaseSources } from "../../scripts/worker/sources";
@@ -11,7 +11,9 @@ let sources: LeaseSources;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.put(OWNER, "nomad");
-  ({ sources } = leaseAccess(doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")));
+  ({ sources } = leaseAccess(
+    connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+  ));
 });
 afterEach(() => consul.close());
 

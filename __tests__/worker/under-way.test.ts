@@ -1,10 +1,10 @@
 /** A data move and a cutover give the worker themselves: until they have ended, nobody else does. */
-import { doorTo } from "../../scripts/systems/doors";
+import { connect } from "../../scripts/systems/connect";
 import { EMPTY, type Direction, type EntryBody, type Head } from "../../scripts/migration/cutover/entry";
 import { cutoverLedger } from "../../scripts/migration/cutover/cutover-world";
 import { giveWorkerOnce } from "../../scripts/lab/worker-owner";
 import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
-import { claimsOf } from "../../scripts/procedure/claimed";
+import { openClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./consul-double";
 import { Operator } from "./operator";
 
@@ -16,11 +16,11 @@ let operator: Operator;
 beforeEach(async () => (operator = await new Operator().start()));
 afterEach(() => operator.stop());
 
-const door = () => doorTo(operator.env, operator.variables, () => "authority");
+const connection = () => connect(operator.env, operator.variables, () => "authority");
 
 /** As the executor writes them. */
 async function record(...bodies: EntryBody[]): Promise<void> {
-  const ledger = cutoverLedger(door());
+  const ledger = cutoverLedger(connection());
   let head: Head = (await ledger.entries()).at(-1) ?? EMPTY;
   for (const body of bodies) head = await ledger.append(head, body);
 }
@@ -52,7 +52,7 @@ describe("a data move", () => {
   });
 
   test("that is over does not", async () => {
-    const held = await claimsOf(door()).take("data-move", MOVE);
+    const held = await openClaims(connection()).take("data-move", MOVE);
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("legacy");
     await held.release();
@@ -103,13 +103,13 @@ describe("a cutover", () => {
 
 test("a lab that is brought up again leaves the worker with a data move", async () => {
   operator.consul.put(LOCK, `${MOVE} on laptop`);
-  const { sources } = leaseAccess(door());
+  const { sources } = leaseAccess(connection());
   const up = (choice?: "nomad") =>
     giveWorkerOnce(sources, {
       choice,
       commands: leaseCommands(operator.env),
       stopLegacy: async () => undefined,
-      claim: () => claimsOf(door()).take("give-nomad"),
+      claim: () => openClaims(connection()).take("give-nomad"),
     });
   expect(await up()).toMatch(/legacy.*laptop/);
   await expect(up("nomad")).rejects.toThrow("laptop");

@@ -7,7 +7,9 @@ import { jobsOf } from "../../contracts/services";
 import { renderJobJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
 import { imageLock } from "../../environments/files";
-import { framed, type Surroundings } from "../command/frame";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import { declareExitCodes, EXIT } from "../command/exit-codes";
 
 /** File name and text of each job. */
 export function renderedJobs(environment: Environment): { readonly file: string; readonly text: string }[] {
@@ -19,14 +21,14 @@ export function renderedJobs(environment: Environment): { readonly file: string;
     .map((job) => ({ file: `${job.id}.nomad.json`, text: `${renderJobJson(job, 2)}\n` }));
 }
 
-export function renderCommand(environment: () => Environment, surroundings: Surroundings = {}): Command {
-  return new Command("render")
+export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  return declareExitCodes(new Command("render"), { onError: EXIT.failed })
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
     .option("--out <folder>", "folder to write to", "deploy/nomad")
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
+        io,
       )(({ env, write }, { out }: { readonly out: string }) => {
         mkdirSync(out, { recursive: true });
         for (const { file, text } of renderedJobs(env)) {

@@ -1,18 +1,16 @@
 /** How an operator's interrupt is taken. */
 import { closeSync } from "node:fs";
 import { isatty } from "node:tty";
+import { Interrupted } from "./errors";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-
-/** Work that stopped because it was asked to; the message says how the rest is done. */
-export class Interrupted extends Error {}
 
 /**
  * Does work that Ctrl-C, SIGTERM and a closed terminal ask for an end, instead of ending the process: it stops where that is safe.
  * @param work is given the signal, and says itself what came of it
  * @param onInterrupt is called at the first of them, to say so or to end more than heeds the signal
  */
-export async function interruptible<T>(
+export async function withInterruptSignal<T>(
   work: (signal: AbortSignal) => Promise<T>,
   onInterrupt: () => void = () => undefined,
 ): Promise<T> {
@@ -42,7 +40,7 @@ export function uninterrupted<T>(
   goOn: string,
   work: (checkpoint: () => void) => Promise<T>,
 ): Promise<T> {
-  return interruptible(
+  return withInterruptSignal(
     (signal) =>
       work(() => {
         if (signal.aborted) throw new Interrupted(`interrupted between two steps; ${goOn}`);

@@ -9,7 +9,7 @@ import { IN_CHECKOUT, SOURCES } from "../../environments/place";
 export const GVFX = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 
 /** What precedes any command, cdktf's too, so it works on an environment: nothing for the default one. @param name the environment's */
-export function selecting(name: string): string {
+export function environmentPrefix(name: string): string {
   const selector = selectorOf(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
   return `GVFX_ENV=${/^[\w./@:+-]+$/.test(selector) ? selector : quoted(selector)} `;
@@ -17,15 +17,13 @@ export function selecting(name: string): string {
 
 /** gvfx for an environment: "GVFX_ENV=staging npm run gvfx --". @param name the environment's */
 export function gvfxFor(name: string): string {
-  return selecting(name) + GVFX;
+  return environmentPrefix(name) + GVFX;
 }
 
 /** @throws Error where the package is installed: the command builds or writes what lies beside the sources */
-export function mustBeCheckout(command: Command): void {
+export function requireCheckout(command: Command): void {
   if (IN_CHECKOUT) return;
-  const names: string[] = [];
-  for (let at: Command | null = command; at?.parent; at = at.parent) names.unshift(at.name());
-  const typed = names.join(" ");
+  const typed = commandPath(command);
   throw new Error(
     `gvfx ${typed} works in a checkout of the platform, and this folder has its package\n` +
       `It builds or writes what lies beside the sources; nothing was done.\n` +
@@ -34,6 +32,11 @@ export function mustBeCheckout(command: Command): void {
 }
 
 /** Path of one of the platform's own files from here, for a program that is started. @param path below the sources' root */
-export function ownFile(path: string): string {
+export function resolveSourceFile(path: string): string {
   return relative(process.cwd(), resolve(SOURCES, path));
+}
+
+/** The words after `gvfx` that select a command: "data move undo". */
+export function commandPath(command: Command): string {
+  return command.parent ? `${commandPath(command.parent)} ${command.name()}`.trim() : "";
 }

@@ -11,3 +11,7 @@ export function parseJson(text: string): unknown {
 export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
+
+export function formatJson(document: unknown): string {
+  return JSON.stringify(document, (_key, value: unknown) => (value instanceof Set ? [...value] : value), 2);
+}

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from "commander";
 import { Duration } from "../../contracts/units";
 
 /** "90s", "20m". */
-export function duration(text: string): Duration {
+export function parseDuration(text: string): Duration {
   try {
     return Duration.parse(text);
   } catch (error) {
@@ -11,20 +11,20 @@ export function duration(text: string): Duration {
   }
 }
 
-export function positive(text: string): number {
+export function parsePositiveNumber(text: string): number {
   const value = Number(text);
   if (!(value > 0) || !Number.isFinite(value)) throw new InvalidArgumentError("must be a number above 0.");
   return value;
 }
 
-export function whole(text: string): number {
+export function parsePositiveInteger(text: string): number {
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1) throw new InvalidArgumentError("must be a whole number above 0.");
   return value;
 }
 
 /** "30%" or "0.3". */
-export function share(text: string): number {
+export function parseRatio(text: string): number {
   const value = text.endsWith("%") ? Number(text.slice(0, -1)) / 100 : Number(text);
   if (text.trim() === "" || !(value >= 0 && value <= 1))
     throw new InvalidArgumentError("must be a share from 0% to 100%, for example 30%.");
@@ -32,7 +32,7 @@ export function share(text: string): number {
 }
 
 /** Names with commas between. */
-export function list(text: string): string[] {
+export function parseList(text: string): string[] {
   return text
     .split(",")
     .map((name) => name.trim())
@@ -40,9 +40,9 @@ export function list(text: string): string[] {
 }
 
 /** Some of a few names, in their order. @param what they are, in the singular */
-export function someOf<Name extends string>(what: string, names: readonly Name[]): (text: string) => Name[] {
+export function parseSubset<Name extends string>(what: string, names: readonly Name[]): (text: string) => Name[] {
   return (text) => {
-    const given = list(text);
+    const given = parseList(text);
     const unknown = given.filter((name) => !(names as readonly string[]).includes(name));
     if (unknown.length > 0)
       throw new InvalidArgumentError(`there is no ${what} named ${unknown.join(", ")}; there are ${names.join(", ")}.`);

@@ -1,5 +1,5 @@
 /** Progress of long work: a bar at a terminal, a line every few seconds in a log, nothing with --json. */
-import { seconds } from "./seconds";
+import { formatElapsed } from "./format";
 
 export interface Progress {
   /**
@@ -18,10 +18,10 @@ export interface ProgressStep {
   failed(note: string): void;
 }
 
-const STILL: ProgressStep = { advance: () => undefined, done: () => undefined, failed: () => undefined };
+const SILENT_STEP: ProgressStep = { advance: () => undefined, done: () => undefined, failed: () => undefined };
 
 /** For --json, and for work whose caller shows its own progress. */
-export const silentProgress: Progress = { step: () => STILL };
+export const silentProgress: Progress = { step: () => SILENT_STEP };
 
 /** Where progress is written: standard error, so standard output stays the command's answer. */
 export interface ProgressStream {
@@ -54,7 +54,7 @@ export function terminalProgress(stream: ProgressStream, clock: () => number = D
   const draw = (): void => {
     if (!terminal || running.size === 0) return;
     lastDrawn = clock();
-    const text = [...running].map((step) => living(step, clock())).join(" | ");
+    const text = [...running].map((step) => formatRunningStep(step, clock())).join(" | ");
     stream.write(`${CLEAR}${text.slice(0, (stream.columns ?? 100) - 1)}`);
   };
 
@@ -70,7 +70,9 @@ export function terminalProgress(stream: ProgressStream, clock: () => number = D
         over = true;
         running.delete(step);
         clear();
-        stream.write(`${mark} ${what}${note === undefined ? "" : `: ${note}`} (${seconds(clock() - step.began)})\n`);
+        stream.write(
+          `${mark} ${what}${note === undefined ? "" : `: ${note}`} (${formatElapsed(clock() - step.began)})\n`,
+        );
         draw();
       };
       return {
@@ -82,7 +84,7 @@ export function terminalProgress(stream: ProgressStream, clock: () => number = D
             if (now - lastDrawn >= DRAW_EVERY_MS) draw();
           } else if (now - step.said >= LINE_EVERY_MS) {
             step.said = now;
-            stream.write(`       ${living(step, now)}\n`);
+            stream.write(`       ${formatRunningStep(step, now)}\n`);
           }
         },
         done: (note) => end("ok    ", note),
@@ -100,8 +102,8 @@ interface RunningStep {
   said: number;
 }
 
-function living({ what, total, done, began }: RunningStep, now: number): string {
-  const took = seconds(now - began);
+function formatRunningStep({ what, total, done, began }: RunningStep, now: number): string {
+  const took = formatElapsed(now - began);
   if (total === undefined || total <= 0) return `${what}${done > 0 ? `: ${amount(done)}` : ""}, ${took}`;
   const share = Math.min(1, done / total);
   const cells = Math.floor(share * BAR_CELLS);
@@ -113,7 +115,7 @@ function living({ what, total, done, began }: RunningStep, now: number): string 
 /** A forecast from the first moments, or from almost nothing, is wrong by orders of magnitude. */
 function remaining(share: number, elapsedMs: number): string {
   if (elapsedMs < 1_000 || share < LEAST_SHARE || share >= 1) return "";
-  return `, about ${seconds((elapsedMs * (1 - share)) / share)} left`;
+  return `, about ${formatElapsed((elapsedMs * (1 - share)) / share)} left`;
 }
 
 const amount = (n: number): string => n.toLocaleString("en-US");

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 
 /** @returns the answer; empty when the terminal is closed or Ctrl-C is pressed. The process gets the SIGINT of Ctrl-C as usual */
-export function askAtTerminal(question: string): Promise<string> {
+export function promptLine(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   return new Promise((answered) => {
     // While readline waits for a line, it intercepts Ctrl-C.

@@ -1,18 +1,18 @@
 /** The claim that a deploy holds while Terraform applies. */
-import { claimForDeploy, storedClaimsOf, type ClaimTask } from "../procedure/claimed";
-import { blocksDeploy, type Held } from "../procedure/claims";
+import { claimForDeploy, openStoredClaims, type ClaimContext } from "../procedure/open-claims";
+import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
-import type { Door } from "../systems/door";
+import type { Connection } from "../systems/connection";
 
 /** Runs `apply` under a claim. `apply` passes each line of Terraform's output to `onLine`. */
 export type UnderClaim = (stack: string, apply: (onLine: (line: string) => void) => Promise<void>) => Promise<void>;
 
-export function underDeployClaim(task: ClaimTask): UnderClaim {
+export function underDeployClaim(task: ClaimContext): UnderClaim {
   return async (stack, apply) => {
     const held = await claimForDeploy(task, [stack]);
     // Stopping Terraform would leave a half-applied stack, and this deploy may be what brings Consul back.
     held?.lost.addEventListener("abort", () =>
-      task.complain("the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile"),
+      task.logError("the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile"),
     );
     try {
       await apply(held ? trackDowntime(held) : () => undefined);
@@ -23,7 +23,7 @@ export function underDeployClaim(task: ClaimTask): UnderClaim {
 }
 
 /** Declares a downtime only while Terraform replaces the worker or a data-plane job: the rest of a rollout can take much longer. */
-export function trackDowntime(held: Pick<Held, "beginDowntime" | "endDowntime">): (line: string) => void {
+export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
   const restarting = new Set<string>();
   return (line) => {
     const [, job = "", event] =
@@ -37,9 +37,9 @@ export function trackDowntime(held: Pick<Held, "beginDowntime" | "endDowntime">)
 }
 
 /** Refuses before anything is planned. Unreadable claims are reported later, when the claim is taken. */
-export async function refuseDuringRestore(door: Door, stacks: readonly string[]): Promise<void> {
+export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
-    const claims = storedClaimsOf(door);
+    const claims = openStoredClaims(connection);
     const restore = (await claims.all()).find((claim) => blocksDeploy(claim, stacks));
     return restore && claims.refusal(restore);
   };

@@ -2,19 +2,20 @@
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
-import { framed, type Surroundings } from "../command/frame";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
 import { GVFX } from "../command/invocation";
-import { STATUS } from "../command/status";
-import { askAtTerminal } from "../command/terminal";
-import { synthesized } from "../systems/terraform/synthesized";
+import { EXIT, declareExitCodes } from "../command/exit-codes";
+import { promptLine } from "../command/terminal";
+import { synthesizeCached } from "../systems/terraform/synthesized";
 import { Terraform } from "../systems/terraform/terraform";
 import { refuseDuringRestore, underDeployClaim } from "./claim";
 import { lackedSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { stacksNamed } from "./stack-names";
 
-export interface DeploySurroundings
-  extends Surroundings, Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets">> {
+export interface DeployDependencies
+  extends CommandIo, Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets">> {
   /** Undefined where no operator can be asked. @default the terminal, where there is one */
   readonly ask?: DeployStacksOptions["ask"];
   /** @default the environment's */
@@ -33,10 +34,10 @@ Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims can
 Ctrl-C or a closed terminal stops Terraform in order. A running provisioner is stopped, and the next deploy runs it again.
 Exit status: 0 when all stacks are up to date, 1 when one was not deployed, 130 after Ctrl-C.`;
 
-export function deployCommand(environment: () => Environment, surroundings: DeploySurroundings = {}): Command {
-  const { terraform = (env) => new Terraform(env) } = surroundings;
-  const ask = "ask" in surroundings ? surroundings.ask : process.stdin.isTTY ? askAtTerminal : undefined;
-  return new Command("deploy")
+export function deployCommand(environment: () => Environment, io: DeployDependencies = {}): Command {
+  const { terraform = (env) => new Terraform(env) } = io;
+  const ask = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
+  return declareExitCodes(new Command("deploy"), { onError: EXIT.failed })
     .description(
       "deploy stacks: plan each one, describe the changes, ask for confirmation, apply exactly that plan, and wait until it is healthy",
     )
@@ -46,14 +47,14 @@ export function deployCommand(environment: () => Environment, surroundings: Depl
     .option("--alone", "deploy even if an earlier stack has changes of its own", false)
     .addHelpText("after", HELP)
     .action(
-      framed(environment, surroundings, { interrupt: { heard: () => HEARD } })(
+      createActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
         async (
-          { env, door, write, complain, signal },
+          { env, connection, write, logError, signal },
           names: readonly string[],
           { yes, plan: reviewed, alone }: Flags,
         ) => {
           const stacks = stacksNamed(names);
-          await refuseDuringRestore(door, stacks);
+          await refuseDuringRestore(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
               `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX} deploy <stack> --plan ${reviewed}`,
@@ -64,22 +65,22 @@ export function deployCommand(environment: () => Environment, surroundings: Depl
               "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan <file> with a reviewed plan",
             );
           const done = await deployStacks(env, stacks, {
-            synthesize: synthesized,
-            lackedSecrets: (_, jobs) => lackedSecrets(door, jobs),
-            ...surroundings,
+            synthesize: synthesizeCached,
+            lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
+            ...io,
             terraform: terraform(env),
             ask: silent ? undefined : ask,
-            underClaim: underDeployClaim({ door, complain, signal, yes, ask }),
+            underClaim: underDeployClaim({ connection, logError, signal, yes, ask }),
             reviewed,
             alone,
             write,
             signal,
           });
-          return signal.aborted ? STATUS.interrupted : done ? STATUS.well : STATUS.notWell;
+          return signal.aborted ? EXIT.interrupted : done ? EXIT.ok : EXIT.failed;
         },
       ),
     );
 }
 
-const HEARD =
+const INTERRUPT_NOTICE =
   "interrupted: Terraform starts nothing new, stops a running provisioner, writes its state and releases its lock. Deploy again to resume";

@@ -2,7 +2,7 @@
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
 import { planFile, withPlans } from "./diff/planned";
-import { deployersNomad } from "../systems/terraform/nomad";
+import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { AnyStackId, Terraform } from "../systems/terraform/terraform";
 import type { UnderClaim } from "./claim";
 import { followDeployments } from "./follow";
@@ -48,7 +48,7 @@ async function applied(
 ): Promise<Deployed> {
   if (!(await confirm(plan))) return "declined";
   const jobs = jobsOf(stack, plan);
-  const nomad = jobs.length > 0 ? deployersNomad(env, stack) : undefined;
+  const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
   // Outputs are for programs, which ask Terraform for them.
   let ended = false;
   const onLine = (line: string): void => {

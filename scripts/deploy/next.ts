@@ -1,7 +1,7 @@
 /** What is to be done once, after the first deploy of a stack. */
 import type { Environment } from "../../environments/schema";
 import { gvfxFor } from "../command/invocation";
-import { isDisposable } from "../systems/doors";
+import { isDisposable } from "../systems/connect";
 import type { StackId } from "../systems/terraform/terraform";
 
 /** A deploy of foundation that a node refused leaves keys and certificates in the state, but nothing in Nomad. */

@@ -9,9 +9,9 @@ import { failedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
 import { pathsOf } from "./diff/planned";
 import { dangersOf, diffText, type StackOutcome } from "./diff/report";
-import { mustNotBeginEmpty } from "./hcp/former-states";
+import { requireExistingState } from "../systems/terraform/former-states";
 import { gvfxFor } from "../command/invocation";
-import { isDisposable } from "../systems/doors";
+import { isDisposable } from "../systems/connect";
 import { RunFailed } from "../systems/run";
 import { listed } from "./preview/words";
 import type { Synthesized } from "../systems/terraform/synthesized";
@@ -48,7 +48,7 @@ export async function deployStacks(
   ids: readonly StackId[],
   options: DeployStacksOptions,
 ): Promise<boolean> {
-  mustNotBeginEmpty(env);
+  requireExistingState(env);
   const steps: string[] = [];
   for (const [at, stack] of ids.entries()) {
     if (options.signal.aborted) return false;

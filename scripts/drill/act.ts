@@ -4,7 +4,7 @@ import type { Engine } from "../systems/docker";
 import type { Terraform } from "../systems/terraform/terraform";
 import type { WorkerJobs } from "./worker-jobs";
 
-export interface ActSurroundings {
+export interface ActDependencies {
   readonly jobs: WorkerJobs;
   readonly engine: Engine;
   readonly terraform: Pick<Terraform, "apply">;

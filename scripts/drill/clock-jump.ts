@@ -2,7 +2,7 @@
 import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
-import type { ActSurroundings } from "./act";
+import type { ActDependencies } from "./act";
 import { CLOCK_FILE } from "./job-variants";
 import type { Mark } from "./scene";
 import { PLAIN_JOB } from "./tick-record";
@@ -13,7 +13,7 @@ const CLOCK_STAYS = Duration.seconds(12);
 /** Of an hour, what the machine's own clock may have been set by meanwhile. */
 const CLOCK_IS_RIGHT = Duration.minutes(1);
 
-type At = Pick<ActSurroundings, "jobs" | "engine" | "dataDir" | "wait" | "wallAhead">;
+type At = Pick<ActDependencies, "jobs" | "engine" | "dataDir" | "wait" | "wallAhead">;
 
 /** @throws Error when the worker does not see its clock move: nothing was tried then */
 export async function jumpClock(at: At, mark: Mark): Promise<void> {

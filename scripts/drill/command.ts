@@ -2,11 +2,12 @@
 import { writeFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
-import { framed, type Surroundings } from "../command/frame";
-import { list, whole } from "../command/options";
-import { STATUS } from "../command/status";
-import type { Door, Vantage } from "../systems/door";
-import { labOf } from "../systems/doors";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import { parseList, parsePositiveInteger } from "../command/options";
+import { EXIT, declareExitCodes } from "../command/exit-codes";
+import type { Connection, ProbeHost } from "../systems/connection";
+import { requireLab } from "../systems/connect";
 import { registerAccess } from "./access/command";
 import { CASES, casesNamed } from "./cases";
 import { openLabScene } from "./lab-scene";
@@ -18,7 +19,7 @@ import { passed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { drillSingleton, writeReport } from "./singleton";
 
-export interface DrillSurroundings extends Surroundings {
+export interface DrillDependencies extends CommandIo {
   /** @default whether standard output is a terminal */
   readonly terminal?: boolean;
   /** @default the lab of this machine */
@@ -26,7 +27,7 @@ export interface DrillSurroundings extends Surroundings {
   /** @default the lab of this machine */
   readonly recovery?: typeof openRecovery;
   /** Machines of the tailnet from which access is tested. @default the environment's own machines */
-  readonly vantages?: (door: Door) => readonly Vantage[];
+  readonly probeHosts?: (connection: Connection) => readonly ProbeHost[];
 }
 
 interface SingletonFlags {
@@ -39,17 +40,16 @@ interface SingletonFlags {
 
 const RECORD = "docs/drill.json";
 
-export function drillCommand(surroundings: DrillSurroundings = {}): Command {
-  const { variables = process.env, drill = drillSingleton } = surroundings;
-  const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = surroundings;
+export function drillCommand(io: DrillDependencies = {}): Command {
+  const { variables = process.env, drill = drillSingleton } = io;
+  const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const command = new Command("drill").description("break the lab on purpose, and measure the effects");
-  const run = framed(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), surroundings, { interrupt: {} });
+  const run = createActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
-  command
-    .command("singleton")
+  declareExitCodes(command.command("singleton"), { onError: EXIT.failed })
     .description("put the worker with a lease, and one with a plain policy, through the same faults")
-    .addOption(new Option("--cases <ids>", "some of the cases below, separated by commas").argParser(list))
-    .addOption(new Option("--repeat <n>", "runs of each case").argParser(whole).default(3))
+    .addOption(new Option("--cases <ids>", "some of the cases below, separated by commas").argParser(parseList))
+    .addOption(new Option("--repeat <n>", "runs of each case").argParser(parsePositiveInteger).default(3))
     .option("--skip-long", "leave out the cases that take minutes", false)
     .option(
       "--continue",
@@ -58,14 +58,14 @@ export function drillCommand(surroundings: DrillSurroundings = {}): Command {
     )
     .addOption(
       new Option("--again <ids>", "with --continue: repeat the runs of these cases, also those that passed").argParser(
-        list,
+        parseList,
       ),
     )
     .addHelpText(
       "after",
       `\nCases:\n${CASES.map(({ id, title, long }) => `  ${id.padEnd(22)}${title}${long ? " (long)" : ""}`).join("\n")}\n\n` +
         `It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are saved after each case.\n` +
-        `Exit status: 0 when every case met its expectations, 1 when not, ${STATUS.interrupted} when it was interrupted.`,
+        `Exit status: 0 when every case met its expectations, 1 when not, ${EXIT.interrupted} when it was interrupted.`,
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
@@ -82,7 +82,7 @@ export function drillCommand(surroundings: DrillSurroundings = {}): Command {
           columns: process.stdout.columns,
         });
         try {
-          const { report, folder } = await drill(env, labOf(env), {
+          const { report, folder } = await drill(env, requireLab(env), {
             cases,
             leftOut: asked.filter((it) => !cases.includes(it)),
             repetitions: flags.repeat,
@@ -96,19 +96,18 @@ export function drillCommand(surroundings: DrillSurroundings = {}): Command {
           write(
             `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} broke off before` : ""}: ${folder}/report.html`,
           );
-          if (signal.aborted) return STATUS.interrupted;
-          return good === report.runs.length && good > 0 ? STATUS.well : STATUS.notWell;
+          if (signal.aborted) return EXIT.interrupted;
+          return good === report.runs.length && good > 0 ? EXIT.ok : EXIT.failed;
         } finally {
           progress.close();
         }
       }),
     );
 
-  registerAccess(command, run, surroundings.vantages);
-  registerRecovery(command, run, surroundings.recovery);
+  registerAccess(command, run, io.probeHosts);
+  registerRecovery(command, run, io.recovery);
 
-  command
-    .command("report")
+  declareExitCodes(command.command("report"), { onError: EXIT.failed })
     .description("write report.html and report.json of a drill again")
     .argument("[folder]", "of the drill", undefined)
     .option("--record", `also write ${RECORD}, from which docs are made`, false)
@@ -123,13 +122,12 @@ export function drillCommand(surroundings: DrillSurroundings = {}): Command {
       }),
     );
 
-  command
-    .command("clean")
+  declareExitCodes(command.command("clean"), { onError: EXIT.failed })
     .description("heal the lab and remove what a killed drill left in it")
     .action(
       run(async ({ env, write }) => {
         const signal = new AbortController().signal;
-        const { close } = await openLabScene(env, labOf(env), { signal, say: write, bare: true });
+        const { close } = await openLabScene(env, requireLab(env), { signal, say: write, bare: true });
         await close();
         write("nothing of a drill is left; check the lab with: npm run gvfx -- lab status");
       }),

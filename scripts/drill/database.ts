@@ -3,7 +3,7 @@ import { z } from "zod";
 import { FEEDS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { duplicateRows, duplicateRuns, type IngestionRun } from "../../lab/doubles/backend/count";
-import { json, request, UnexpectedAnswer } from "../systems/http";
+import { json, request, UnexpectedResponse } from "../systems/http";
 import type { Duplicates } from "./result";
 
 const runSchema = z.object({
@@ -79,7 +79,7 @@ export class DatabaseRecord {
       }),
       answerTimeout: ANSWER_TIMEOUT,
     });
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return answerSchema(row).parse(json(answer, what)).value.data;
   }
 }

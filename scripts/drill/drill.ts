@@ -1,10 +1,11 @@
 /** A whole drill: every case in every repetition, with what was found kept after each. */
-import { seconds } from "../command/seconds";
+import { formatElapsed } from "../command/format";
 import type { DrillCase } from "./case";
 import type { Progress } from "./progress";
 import { passed, type BrokenOff, type CaseRun, type DrillReport, type NotRun, type PolicyMeasures } from "./result";
 import { runCase } from "./run-case";
-import { Interrupted, type Scene } from "./scene";
+import type { Scene } from "./scene";
+import { Interrupted } from "../command/errors";
 
 export interface DrillOptions {
   readonly cases: readonly DrillCase[];
@@ -88,5 +89,5 @@ export function outcome(run: CaseRun): string {
 }
 
 function short({ overlapMs, longestGapMs }: PolicyMeasures): string {
-  return `two workers at once for ${seconds(overlapMs)}, no worker for ${seconds(longestGapMs)}`;
+  return `two workers at once for ${formatElapsed(overlapMs)}, no worker for ${formatElapsed(longestGapMs)}`;
 }

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { json, request, UnexpectedAnswer } from "../systems/http";
+import { json, request, UnexpectedResponse } from "../systems/http";
 import type { Connection, Duplicates, Stretch } from "./result";
 import { PLAIN_JOB, policyOfJob } from "./tick-record";
 
@@ -46,7 +46,7 @@ export class ExchangeRecord {
   private async ask(path: string): Promise<unknown> {
     const answer = await request(this.address + path, { answerTimeout: ANSWER_TIMEOUT });
     const what = `the exchange's double (${path.replace(/\?.*/, "")})`;
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return json(answer, what);
   }
 }

@@ -2,7 +2,7 @@
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import type { ActSurroundings } from "./act";
+import type { ActDependencies } from "./act";
 import { withCount, withCrash, withVersion } from "./job-variants";
 import { Refused, type RegisteredJob } from "../systems/nomad/operator";
 import type { Mark, Performed } from "./scene";
@@ -19,7 +19,7 @@ const STOPPED_AFTER_LOOKS = 100;
 export class JobActs {
   private versions = 0;
 
-  constructor(private readonly at: Pick<ActSurroundings, "jobs" | "terraform" | "wait">) {}
+  constructor(private readonly at: Pick<ActDependencies, "jobs" | "terraform" | "wait">) {}
 
   /** @param count how many versions, one right after the other */
   async redeploy(count: number, what: string, mark: Mark): Promise<Performed> {

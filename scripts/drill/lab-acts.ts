@@ -1,6 +1,6 @@
 /** What an operator does in the drill, to both jobs alike and at the same time. */
 import { JOBS } from "../../contracts/services";
-import type { ActSurroundings } from "./act";
+import type { ActDependencies } from "./act";
 import type { OperatorAct } from "./case";
 import { jumpClock } from "./clock-jump";
 import { JobActs } from "./job-acts";
@@ -10,7 +10,7 @@ import { PLAIN_JOB } from "./tick-record";
 export class LabActs {
   private readonly onJobs: JobActs;
 
-  constructor(private readonly at: ActSurroundings) {
+  constructor(private readonly at: ActDependencies) {
     this.onJobs = new JobActs(at);
   }
 

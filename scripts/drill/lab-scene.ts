@@ -5,7 +5,7 @@ import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { Environment, Lab } from "../../environments/schema";
 import { ConsulKv } from "../systems/consul/kv";
-import { doorTo } from "../systems/doors";
+import { connect } from "../systems/connect";
 import { labAccess } from "../systems/lab/credentials";
 import { labBreaker } from "../lab/break/command";
 import type { Breaker } from "../lab/break/breaker";
@@ -27,7 +27,8 @@ import { LabActs } from "./lab-acts";
 import { LabFaults } from "./lab-faults";
 import { observeLab } from "./observe";
 import { NomadOperator } from "../systems/nomad/operator";
-import { Interrupted, type Running, type Scene } from "./scene";
+import type { Running, Scene } from "./scene";
+import { Interrupted } from "../command/errors";
 import { PLAIN_JOB, TickRecord } from "./tick-record";
 import { TickReader } from "./tick-reader";
 import { WorkerJobs } from "./worker-jobs";
@@ -68,10 +69,10 @@ export async function openLabScene(
   if (!access.nomad || !clients.nomad)
     throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
   const breaker = labBreaker(env, lab, engine);
-  const operator = new NomadOperator(doorTo(env).nomad("management"));
+  const operator = new NomadOperator(connect(env).nomad("management"));
   const jobs = new WorkerJobs(env, nodes, engine, clients.nomad, operator);
   const [token, engineVersion] = await Promise.all([
-    secretValue(doorTo(env), "API_TOKEN"),
+    secretValue(connect(env), "API_TOKEN"),
     engine.text(["version", "--format", "{{.Server.Version}}"]),
   ]);
 
@@ -103,8 +104,8 @@ export async function openLabScene(
   };
   const problems = async (): Promise<string[]> => platformProblems(env, lab, engine, operator, running);
 
-  const surroundings = { workerNode, nomadLeader, consulLeader };
-  const faults = new LabFaults(breaker, engine, jobs, surroundings);
+  const io = { workerNode, nomadLeader, consulLeader };
+  const faults = new LabFaults(breaker, engine, jobs, io);
   const acts = new LabActs({
     jobs,
     engine,

@@ -4,7 +4,8 @@ import { measuresOf, silenceOf } from "./analysis";
 import type { DrillCase, Lasts, Step } from "./case";
 import { judge } from "./expectations";
 import type { CaseRun, DrillEvent } from "./result";
-import { Interrupted, type Mark, type Scene } from "./scene";
+import type { Mark, Scene } from "./scene";
+import { Interrupted } from "../command/errors";
 
 /** Both workers are seen to run before anything happens. */
 const CALM = Duration.seconds(3);

@@ -63,11 +63,3 @@ export interface Scene {
   /** Undoes what `arrange` or an act of this case changed for good. */
   readonly restore: () => Promise<void>;
 }
-
-/** The drill was told to end. */
-export class Interrupted extends Error {
-  constructor() {
-    super("interrupted");
-    this.name = "Interrupted";
-  }
-}

@@ -1,8 +1,9 @@
 /** `gvfx lab`: the whole platform in containers on this machine. */
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
-import { framed, type Surroundings } from "../command/frame";
-import { labOf } from "../systems/doors";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import { requireLab } from "../systems/connect";
 import { entrances, labUp, partsTable } from "./up";
 import { appSourceOf } from "./app-source";
 import { registerBreak, registerHeal } from "./break/command";
@@ -14,19 +15,20 @@ import { registerOpen } from "./open";
 import { registerOutages } from "./outages/command";
 import { registerStatus } from "./status/command";
 import type { Timed } from "./steps";
-import { SIDES, type Side } from "../worker/sources";
+import { SIDES, type Side } from "../systems/sides";
+import { declareExitCodes, EXIT } from "../command/exit-codes";
 
-export interface LabSurroundings extends Surroundings {
+export interface LabDependencies extends CommandIo {
   /** Show a live list. @default whether standard output is a terminal */
   readonly terminal?: boolean;
 }
 
-export function labCommand(surroundings: LabSurroundings = {}): Command {
-  const { variables = process.env } = surroundings;
-  const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = surroundings;
+export function labCommand(io: LabDependencies = {}): Command {
+  const { variables = process.env } = io;
+  const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const environment = () => loadEnvironment(variables.GVFX_ENV ?? "lab");
-  const run = framed(environment, surroundings);
-  const command = new Command("lab").description(
+  const run = createActionFactory(environment, io);
+  const command = declareExitCodes(new Command("lab"), { onError: EXIT.failed }).description(
     "the whole platform in containers on this machine: the four stacks for real, with doubles for the app, Convex and the exchange",
   );
 
@@ -48,7 +50,7 @@ export function labCommand(surroundings: LabSurroundings = {}): Command {
     )
     .action(
       run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: Side }) => {
-        const lab = labOf(env);
+        const lab = requireLab(env);
         const appSource = appSourceOf(variables);
         write(
           `The lab "${env.name}" on this machine. What is real, and what is a double:\n${partsTable(lab, appSource)}\n`,
@@ -66,7 +68,7 @@ export function labCommand(surroundings: LabSurroundings = {}): Command {
     .option("--stacks", "first destroy the stacks in reverse order, as on machines that are kept", false)
     .action(
       run(async ({ env, write }, { stacks }: { stacks: boolean }) => {
-        await labDown(env, labOf(env), { stacks, terminal, write });
+        await labDown(env, requireLab(env), { stacks, terminal, write });
       }),
     );
 
@@ -80,7 +82,7 @@ export function labCommand(surroundings: LabSurroundings = {}): Command {
     registerOutages,
     registerLoad,
   ];
-  for (const register of registers) register(command, environment, { ...surroundings, variables });
+  for (const register of registers) register(command, environment, { ...io, variables });
   return command;
 }
 

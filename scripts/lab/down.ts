@@ -7,7 +7,7 @@ import { containerName } from "../../constructs/lab/names";
 import { Engine } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/lab/ssh-login";
 import { labAccess } from "../systems/lab/credentials";
-import { doorTo } from "../systems/doors";
+import { connect } from "../systems/connect";
 import { NomadVariables } from "../systems/nomad/variables";
 import { runSteps, type Steps, type Timed } from "./steps";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
@@ -64,7 +64,7 @@ export async function labDown(
 /** The cutover's ledger is in no Terraform state, and Nomad deletes no namespace that holds variables. */
 async function removeVariables(env: Environment): Promise<string> {
   if (!labAccess(env).nomad) return "nothing to look at";
-  const variables = new NomadVariables(doorTo(env).nomad("management"));
+  const variables = new NomadVariables(connect(env).nomad("management"));
   const paths = await variables.list();
   for (const path of paths) await variables.remove(path);
   return `${paths.length} removed`;

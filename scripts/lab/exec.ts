@@ -2,13 +2,15 @@
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
 import { labAccess } from "../systems/lab/credentials";
-import { framed, type Surroundings } from "../command/frame";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
 import { Engine } from "../systems/docker";
-import { labOf } from "../systems/doors";
+import { requireLab } from "../systems/connect";
 import { labMachines, type Machine } from "../systems/lab/machines";
 import { labClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
 import { chosen, jobNamed, runningTasks } from "../health/inside/tasks";
+import { declareExitCodes } from "../command/exit-codes";
 
 export interface ExecChoice {
   /** Of a job that runs on several. @default the first */
@@ -19,7 +21,7 @@ export interface ExecChoice {
   readonly terminal: boolean;
 }
 
-export interface ExecSurroundings extends Surroundings {
+export interface ExecDependencies extends CommandIo {
   /** @default the engine of this machine */
   readonly engine?: Engine;
   /** @default Nomad's of the lab */
@@ -52,14 +54,13 @@ export function execArguments(
   return [...exec, fits.node.container, "docker", ...exec, fits.container, ...command];
 }
 
-export function registerExec(lab: Command, environment: () => Environment, surroundings: ExecSurroundings = {}): void {
+export function registerExec(lab: Command, environment: () => Environment, io: ExecDependencies = {}): void {
   const {
     engine = new Engine(),
     allocations = allocationsOf,
     terminal = process.stdin.isTTY && process.stdout.isTTY,
-  } = surroundings;
-  lab
-    .command("exec")
+  } = io;
+  declareExitCodes(lab.command("exec"), { meanings: "that of the command which was run" })
     .description("run a command in a machine or in a job's container; its exit status is this one's")
     .argument("<machine|job>", "for example device, server-1, gvfx-api")
     .argument("<command...>", "after --, for example: -- sh")
@@ -67,9 +68,9 @@ export function registerExec(lab: Command, environment: () => Environment, surro
     .option("--task <name>", "which task, for a job with several")
     .addHelpText("after", "\nExample: gvfx lab exec device -- curl -s http://gvfx-api.service.consul:8787/health")
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
+        io,
       )(
         async (
           { env },
@@ -77,7 +78,7 @@ export function registerExec(lab: Command, environment: () => Environment, surro
           command: string[],
           choice: { readonly node?: string; readonly task?: string },
         ) => {
-          const section = labOf(env);
+          const section = requireLab(env);
           const machines = labMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
           const running = isMachine || !jobNamed(name) ? [] : await allocations(env, section);

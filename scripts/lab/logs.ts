@@ -1,8 +1,9 @@
 /** `gvfx lab logs`: what a machine, a unit on it, or a job's tasks wrote. */
 import { Option, type Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
-import { framed, type Surroundings } from "../command/frame";
-import { labOf } from "../systems/doors";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import { requireLab } from "../systems/connect";
 import { labAccess } from "../systems/lab/credentials";
 import { Engine } from "../systems/docker";
 import { labMachines, type Machine } from "../systems/lab/machines";
@@ -40,7 +41,7 @@ export async function writeLogs(
   write: (text: string) => void,
   { engine = new Engine(), nomad = nomadOf }: LogSources = {},
 ): Promise<void> {
-  const lab = labOf(env);
+  const lab = requireLab(env);
   const machines = labMachines(env, lab);
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine) return machineLogs(machine, options, engine, write);
@@ -90,12 +91,12 @@ function nomadOf(env: Environment, lab: Lab): NomadClient | undefined {
   return labClients(env, lab, labAccess(env)).nomad;
 }
 
-export interface LogsSurroundings extends Surroundings {
+export interface LogsDependencies extends CommandIo {
   /** @default the lab of this machine */
   readonly sources?: LogSources;
 }
 
-export function registerLogs(lab: Command, environment: () => Environment, surroundings: LogsSurroundings = {}): void {
+export function registerLogs(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {
   lab
     .command("logs")
     .description("what a machine or a job wrote; of a job also its last failed allocation")
@@ -104,9 +105,9 @@ export function registerLogs(lab: Command, environment: () => Environment, surro
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(lineCount).default(100))
     .addOption(new Option("--unit <unit>", "of server-1, server-2 or the witness").choices(LOG_UNITS))
     .action(
-      framed(environment, surroundings, { interrupt: {} })(
+      createActionFactory(environment, io, { interrupt: {} })(
         ({ env, write, signal }, name: string, options: Omit<LogOptions, "signal">) =>
-          writeLogs(env, name, { ...options, signal }, write, surroundings.sources),
+          writeLogs(env, name, { ...options, signal }, write, io.sources),
       ),
     );
 }

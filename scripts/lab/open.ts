@@ -1,26 +1,27 @@
 /** `gvfx lab open`. */
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
-import { framed, type Surroundings } from "../command/frame";
-import type { OpenOptions } from "../systems/door";
-import { labOf } from "../systems/doors";
-import { openedText, type EntranceSources } from "../systems/lab/entrances";
+import { createActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import type { OpenOptions } from "../systems/connection";
+import { requireLab } from "../systems/connect";
+import { formatLabEndpoints, type EndpointSources } from "../systems/lab/endpoints";
 
-export interface OpenSurroundings extends Surroundings {
+export interface OpenDependencies extends CommandIo {
   /** @default the lab of this machine */
-  readonly sources?: EntranceSources;
+  readonly sources?: EndpointSources;
 }
 
-export function registerOpen(lab: Command, environment: () => Environment, surroundings: OpenSurroundings = {}): void {
+export function registerOpen(lab: Command, environment: () => Environment, io: OpenDependencies = {}): void {
   lab
     .command("open")
     .description("URLs of the UIs and APIs, and how to trust and log in to them")
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
-      )(({ env, write }, options: OpenOptions) => write(openedText(env, labOf(env), options, surroundings.sources))),
+        io,
+      )(({ env, write }, options: OpenOptions) => write(formatLabEndpoints(env, requireLab(env), options, io.sources))),
     );
 }

@@ -4,8 +4,8 @@ import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
-import { updateLock } from "../deploy/images/lock";
-import { until } from "../procedure/until";
+import { updateLock } from "../systems/image-lock";
+import { pollUntil } from "../command/poll";
 import { Engine, EngineError } from "../systems/docker";
 import { request } from "../systems/http";
 
@@ -160,7 +160,7 @@ export class LabRegistry {
     const [host] = operatorRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
       "/",
     );
-    const answer = await until(
+    const answer = await pollUntil(
       () => this.ask(`http://${host}/v2/`),
       (seen) => seen === 200,
       { ms: ENGINE_TRIES * TRY_INTERVAL_MS, everyMs: TRY_INTERVAL_MS },

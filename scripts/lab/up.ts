@@ -6,10 +6,10 @@ import { containerName } from "../../constructs/lab/names";
 import { labAccess, stackOutputs } from "../systems/lab/credentials";
 import { appSources, buildAppImages, builtImages, installStartScript, type AppSource } from "./app-source";
 import { LabRegistry } from "./registry";
-import { convexCli } from "../data/convex/cli";
-import { convexAccess } from "../data/convex/convex-access";
+import { convexCli } from "../systems/convex/cli";
+import { convexAccess } from "../systems/convex/access";
 import { Engine } from "../systems/docker";
-import { doorTo } from "../systems/doors";
+import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
 import { runSteps, type Step, type Steps, type Timed } from "./steps";
@@ -18,9 +18,9 @@ import { deployStack } from "../deploy/deploy";
 import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
 import { giveWorkerOnce } from "./worker-owner";
 import { leaseAccess, leaseCommands } from "../worker/lease-access";
-import type { Side } from "../worker/sources";
-import { legacyHostOf, unleasedWorkers } from "../migration/data-move/world/legacy";
-import { claimsOf } from "../procedure/claimed";
+import type { Side } from "../systems/sides";
+import { legacyHostOf, unleasedWorkers } from "../systems/legacy/connect";
+import { openClaims } from "../procedure/open-claims";
 
 export interface UpOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
@@ -94,8 +94,8 @@ export async function labUp(
         {
           title: `the functions of ${appSource.checkout} to Convex`,
           run: (report) => {
-            const door = doorTo(env, {});
-            const cli = convexCli(convexAccess(door, "nomad"), { variables: process.env, onLine: report });
+            const connection = connect(env, {});
+            const cli = convexCli(convexAccess(connection, "nomad"), { variables: process.env, onLine: report });
             return cli.deploy(appSource.checkout);
           },
         },
@@ -115,14 +115,14 @@ export async function labUp(
     {
       title: "worker: its owner",
       run: (report) => {
-        const door = doorTo(env, {});
-        const { sources } = leaseAccess(door);
+        const connection = connect(env, {});
+        const { sources } = leaseAccess(connection);
         return giveWorkerOnce(sources, {
           choice: owner,
           commands: leaseCommands(env),
-          claim: () => claimsOf(door, report).take("give-nomad"),
+          claim: () => openClaims(connection, report).take("give-nomad"),
           stopLegacy: async () => {
-            if ((await unleasedWorkers(door)).length > 0) await legacyHostOf(door).stop("worker");
+            if ((await unleasedWorkers(connection)).length > 0) await legacyHostOf(connection).stop("worker");
           },
           say: report,
         });

@@ -7,11 +7,12 @@
  */
 import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";
-import { Refusal } from "../command/frame";
+import { UserError } from "../command/errors";
 import { workerOf, type Commands } from "../worker/assess";
-import { seconds } from "../command/seconds";
+import { formatElapsed } from "../command/format";
 import { giveWorker, type GiveOptions } from "../worker/give";
-import type { LeaseSources, OwnerKey, Side } from "../worker/sources";
+import type { LeaseSources, OwnerKey } from "../worker/sources";
+import type { Side } from "../systems/sides";
 import { textGiven } from "../worker/text";
 
 export interface OwnerStepOptions extends Pick<GiveOptions, "now" | "wait" | "say" | "claim"> {
@@ -48,15 +49,15 @@ export async function giveWorkerOnce(
   await stopLegacy();
   const given = giveWorker(sources, "nomad", { commands, legacyWorkerStopped: true, ...options });
   const result = await given.catch((error: unknown) => {
-    if (error instanceof Refusal && choice === undefined) return error;
+    if (error instanceof UserError && choice === undefined) return error;
     throw error;
   });
-  if (result instanceof Refusal) return `left with ${owner.value}: ${result.message}`;
+  if (result instanceof UserError) return `left with ${owner.value}: ${result.message}`;
   if (result.outcome === "already") return "nomad has it already";
   if (result.outcome === "given")
     return result.changed
-      ? `${result.from} -> nomad; ${workerOf("nomad")} runs after ${seconds(result.tookMs)}`
-      : `nomad has it already; ${workerOf("nomad")} runs after ${seconds(result.tookMs)}`;
+      ? `${result.from} -> nomad; ${workerOf("nomad")} runs after ${formatElapsed(result.tookMs)}`
+      : `nomad has it already; ${workerOf("nomad")} runs after ${formatElapsed(result.tookMs)}`;
   throw new Error(textGiven(result, "nomad", commands));
 }
 

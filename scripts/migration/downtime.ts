@@ -1,8 +1,8 @@
 /** Declares the planned downtime of a migration step on its claim. */
 import type { Duration } from "../../contracts/units";
-import type { Held } from "../procedure/claims";
+import type { HeldClaim } from "../procedure/claims";
 
-export type DowntimeClaim = Pick<Held, "beginDowntime" | "endDowntime">;
+export type DowntimeClaim = Pick<HeldClaim, "beginDowntime" | "endDowntime">;
 
 /**
  * Call before every step: consecutive downtimes then have no gap, and the first step without one ends them.
@@ -17,14 +17,14 @@ export async function declareDowntime(
 }
 
 /** For a procedure that runs inside another: it declares downtime on the outer claim, and cannot end that claim. */
-export function borrowClaim(outer: DowntimeClaim | undefined): Held {
+export function borrowClaim(outer: DowntimeClaim | undefined): HeldClaim {
   const endDowntime = async () => outer?.endDowntime();
   return {
     lost: new AbortController().signal,
     beginDowntime: async (step, atMost) => outer?.beginDowntime(step, atMost),
     endDowntime,
     release: endDowntime,
-    rest: endDowntime,
+    suspend: endDowntime,
     abandon: endDowntime,
   };
 }

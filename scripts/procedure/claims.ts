@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { Duration } from "../../contracts/units";
-import { Refusal } from "../command/frame";
+import { UserError } from "../command/errors";
 import { parseJson } from "../command/json";
 import type { ConsulKv } from "../systems/consul/kv";
 
@@ -16,10 +16,10 @@ interface Procedure {
   readonly goOn?: string;
   readonly giveUp?: string;
   /** Work that may be under way at the same time: always, or only while it rests. */
-  readonly beside?: readonly Kind[];
-  readonly besideResting?: readonly Kind[];
+  readonly beside?: readonly ClaimKind[];
+  readonly besideResting?: readonly ClaimKind[];
 }
-export type Kind =
+export type ClaimKind =
   | "data-move"
   | "restore"
   | "cutover"
@@ -32,7 +32,7 @@ export type Kind =
   | "deploy"
   | "drill";
 
-const PROCEDURES: Readonly<Record<Kind, Procedure>> = {
+const PROCEDURES: Readonly<Record<ClaimKind, Procedure>> = {
   "data-move": { what: "a data move", goOn: "data move --resume", giveUp: "data move undo" },
   // A data plane that is lost in the midst of a cutover must come back first.
   restore: {
@@ -57,7 +57,7 @@ const PROCEDURES: Readonly<Record<Kind, Procedure>> = {
 };
 
 const claimSchema = z.object({
-  kind: z.enum(Object.keys(PROCEDURES) as [Kind, ...Kind[]]),
+  kind: z.enum(Object.keys(PROCEDURES) as [ClaimKind, ...ClaimKind[]]),
   /** A command that continues the work has the same id. */
   id: z.string(),
   /** "anna@laptop". */
@@ -103,7 +103,7 @@ export interface ClaimsOptions {
 }
 
 /** A claim that this process has. */
-export interface Held {
+export interface HeldClaim {
   /** Aborted when the claim is lost: it was removed, or another client could have taken it while Consul did not answer. */
   readonly lost: AbortSignal;
   /** The work is done, or was never begun. */
@@ -111,7 +111,7 @@ export interface Held {
   /** This process changed nothing: puts back, resting, the claim that it took over; releases if there was none. */
   abandon(): Promise<void>;
   /** The work is half done, and its process ends. */
-  rest(options?: Pick<Claim, "deployable">): Promise<void>;
+  suspend(options?: Pick<Claim, "deployable">): Promise<void>;
   /**
    * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `rest` clears it.
    * Like `endDowntime`, it does not fail while Consul is unreachable: every beat repeats the write.
@@ -157,14 +157,14 @@ export class Claims {
   /**
    * @param id of work that can be continued: a command with the same id takes it over
    * @param locked whether the work's own lock shows that no other process is at it. @default true
-   * @throws Refusal that says what is in the way, whose it is, and what ends it
+   * @throws UserError that says what is in the way, whose it is, and what ends it
    */
-  take(kind: Kind, id: string = randomUUID(), locked = true): Promise<Held> {
+  take(kind: ClaimKind, id: string = randomUUID(), locked = true): Promise<HeldClaim> {
     return this.acquire(kind, id, locked, []);
   }
 
-  /** @throws Refusal like `take` */
-  takeForDeploy(stacks: readonly string[]): Promise<Held> {
+  /** @throws UserError like `take` */
+  takeForDeploy(stacks: readonly string[]): Promise<HeldClaim> {
     return this.acquire("deploy", randomUUID(), true, stacks);
   }
 
@@ -181,7 +181,7 @@ export class Claims {
     };
   }
 
-  private async acquire(kind: Kind, id: string, locked: boolean, stacks: readonly string[]): Promise<Held> {
+  private async acquire(kind: ClaimKind, id: string, locked: boolean, stacks: readonly string[]): Promise<HeldClaim> {
     const { by, say } = this.options;
     const isAtWork = this.watchBeats();
     const own = { kind, id, by, run: randomUUID(), beat: 0 };
@@ -193,7 +193,7 @@ export class Claims {
       const dead = new Set<string>();
       for (const claim of locked ? [] : all.filter((one) => one.id === id)) {
         const atWork = isAtWork(claim);
-        if (atWork) throw new Refusal(`${textClaim(claim)} is at work. Nothing was done; wait for it`);
+        if (atWork) throw new UserError(`${formatClaim(claim)} is at work. Nothing was done; wait for it`);
         if (atWork === undefined) unsure.push(claim);
       }
       for (const claim of found) {
@@ -204,8 +204,8 @@ export class Claims {
         if (lasts && !besideResting.includes(claim.kind)) throw this.refusal(claim);
         const atWork = isAtWork(claim);
         if (atWork && lasts)
-          throw new Refusal(
-            `${textClaim(claim)} is running, and ${PROCEDURES[kind].what} would disturb it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
+          throw new UserError(
+            `${formatClaim(claim)} is running, and ${PROCEDURES[kind].what} would disturb it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
           );
         if (atWork) throw this.refusal(claim);
         if (atWork === undefined) unsure.push(claim);
@@ -223,7 +223,7 @@ export class Claims {
         if (taken) return this.held(own.run, PROCEDURES[kind].goOn !== undefined, previous);
         continue;
       }
-      if (!told) say?.(`${textClaim(unsure[0])} was seen: looking whether it is still at work`);
+      if (!told) say?.(`${formatClaim(unsure[0])} was seen: looking whether it is still at work`);
       told = true;
       await this.clock.wait(LOOK_EVERY.milliseconds);
     }
@@ -234,17 +234,17 @@ export class Claims {
     await this.change((claims) => claims.filter((claim) => claim.id !== id));
   }
 
-  refusal(claim: Claim): Refusal {
+  refusal(claim: Claim): UserError {
     const { gvfx, key } = this.options;
     const { goOn, giveUp } = PROCEDURES[claim.kind];
     if (goOn === undefined)
-      return new Refusal(
-        `${textClaim(claim)} is under way, and both at once could make two workers or lose data. Nothing was done; wait for it`,
+      return new UserError(
+        `${formatClaim(claim)} is under way, and both at once could make two workers or lose data. Nothing was done; wait for it`,
       );
     const there = claim.kind === "data-move" ? " there" : "";
-    return new Refusal(
+    return new UserError(
       [
-        `${textClaim(claim)} has not ended, and both at once could make two workers or lose data. Nothing was done.`,
+        `${formatClaim(claim)} has not ended, and both at once could make two workers or lose data. Nothing was done.`,
         `  go on with it${there}: ${resumeCommand(claim, gvfx)}`,
         ...(giveUp ? [`  or take it back${there}: ${gvfx} ${giveUp}`] : []),
         ...(claim.kind === "data-move"
@@ -257,7 +257,7 @@ export class Claims {
   }
 
   /** @param lasts no other client can take the claim, so it is not lost while Consul does not answer */
-  private held(run: string, lasts: boolean, previous: Claim | undefined): Held {
+  private held(run: string, lasts: boolean, previous: Claim | undefined): HeldClaim {
     const lost = new AbortController();
     let beatAt = this.clock.now().getTime();
     let beat = 0;
@@ -300,7 +300,7 @@ export class Claims {
         const restored = previous ? [{ ...previous, beat: null, downtime: undefined }] : [];
         await this.change((claims) => claims.flatMap((claim) => (claim.run === run ? restored : [claim])));
       },
-      rest: async (options) => {
+      suspend: async (options) => {
         await stop();
         // Other clients see it after three missed beats anyway.
         await this.change(mine({ beat: null, downtime: undefined, ...options })).catch(() => undefined);
@@ -345,10 +345,10 @@ export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly 
 }
 
 /** Half-done work, each with the command that continues it; work that ends with its process is left out. @param but ids that are left out too */
-export function unended(claims: readonly Claim[], gvfx: string, but: readonly string[] = []): string[] {
+export function listUnfinished(claims: readonly Claim[], gvfx: string, but: readonly string[] = []): string[] {
   return claims
     .filter(({ id, kind }) => PROCEDURES[kind].goOn !== undefined && !but.includes(id))
-    .map((claim) => `${textClaim(claim)} has not ended; go on with it: ${resumeCommand(claim, gvfx)}`);
+    .map((claim) => `${formatClaim(claim)} has not ended; go on with it: ${resumeCommand(claim, gvfx)}`);
 }
 
 function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {
@@ -357,7 +357,7 @@ function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {
   return `${deploy}${gvfx} ${PROCEDURES[kind].goOn}`;
 }
 
-export function textClaim({ kind, by, since }: Claim): string {
+export function formatClaim({ kind, by, since }: Claim): string {
   return `${PROCEDURES[kind].what} of ${by}, since ${since.slice(0, 16).replace("T", " ")} UTC,`;
 }
 

@@ -6,7 +6,7 @@ import { Unreachable } from "./http";
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
 /** When the certificate of a server ends. Nothing is sent, so one that has ended already is read too. @throws Unreachable when nobody answers */
-export function certificateEnd(url: string): Promise<Date> {
+export function readCertificateExpiry(url: string): Promise<Date> {
   const { hostname: host, port } = new URL(url);
   return new Promise((resolve, reject) => {
     const socket = tls.connect({ host, port: Number(port || 443), rejectUnauthorized: false });

@@ -1,8 +1,7 @@
 /** The operator's credentials, from environment variables. */
 import type { RegistryCredentials } from "./registry";
 import type { TailscaleCredentials } from "./tailscale";
-
-export type Variables = Readonly<Record<string, string | undefined>>;
+import type { Variables } from "../command/io";
 
 /** The operator's credentials; each may be missing. */
 export interface Credentials {
@@ -18,7 +17,7 @@ export interface Credentials {
 }
 
 /** A credential is missing, so something is not asked. The message names it, and where it is taken from. */
-export class Missing extends Error {}
+export class MissingCredential extends Error {}
 
 const SECRET_VARIABLES = [
   "CONSUL_HTTP_TOKEN",

@@ -14,7 +14,7 @@ export class EngineError extends Error {
   }
 }
 
-export interface EngineAnswer {
+export interface EngineResponse {
   readonly status: number;
   readonly output: string;
   readonly complaint: string;
@@ -90,7 +90,7 @@ export class Engine {
    * Runs the program to its end, and accepts any exit status.
    * @throws EngineError when the program is missing or no engine answers
    */
-  async call(args: readonly string[], { signal, input }: EngineCall = {}): Promise<EngineAnswer> {
+  async call(args: readonly string[], { signal, input }: EngineCall = {}): Promise<EngineResponse> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,

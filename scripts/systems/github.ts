@@ -1,6 +1,6 @@
 /** Finds one comment of a pull request by its marker and overwrites it, through GitHub's REST API. */
 import { z } from "zod";
-import { json, request, UnexpectedAnswer, type Answer } from "./http";
+import { json, request, UnexpectedResponse, type HttpResponse } from "./http";
 import { isRecord, parseJson } from "../command/json";
 
 export interface PullRequest {
@@ -86,14 +86,14 @@ async function writeOver(pull: PullRequest, comments: readonly Comment[], text: 
 }
 
 /** Whether the token lacks the right: a client that asks too often is refused by the same status. */
-function isRefusal({ status, headers }: Answer): boolean {
+function isRefusal({ status, headers }: HttpResponse): boolean {
   return (
     (status === 403 && headers["retry-after"] === undefined && headers["x-ratelimit-remaining"] !== "0") ||
     status === 404
   );
 }
 
-function read(answer: Answer, what: string): unknown {
+function read(answer: HttpResponse, what: string): unknown {
   if (answer.status === 200 || answer.status === 201) return json(answer, what);
   const said = parseJson(answer.text);
   const message = isRecord(said) && typeof said.message === "string" ? ` (${said.message})` : "";
@@ -102,7 +102,7 @@ function read(answer: Answer, what: string): unknown {
       `GitHub answered ${answer.status}${message} to ${what}: the token may not; the job needs "permissions: ` +
         `pull-requests: write", and a fork's pull request is given no such token`,
     );
-  throw new UnexpectedAnswer(answer.status, `GitHub: ${what}${message}`);
+  throw new UnexpectedResponse(answer.status, `GitHub: ${what}${message}`);
 }
 
 /** @param path below the pull request's repository; "/user" is above it */
@@ -111,7 +111,7 @@ function send(
   method: "GET" | "POST" | "PATCH" | "DELETE",
   path: string,
   body?: unknown,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return request(`${api.replace(/\/$/, "")}${path === "/user" ? "" : `/repos/${repository}`}${path}`, {
     method,
     headers: {

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { parseJson } from "../command/json";
-import { json, request, UnexpectedAnswer, type TransportOptions } from "./http";
+import { json, request, UnexpectedResponse, type TransportOptions } from "./http";
 
 const idSchema = z.object({ id: z.string() });
 const nextSchema = z.object({
@@ -36,7 +36,7 @@ const refusalSchema = z.object({
 });
 
 /** A refusal, with the reasons that HCP Terraform gives. */
-export class HcpRefusal extends UnexpectedAnswer {
+export class HcpRefusal extends UnexpectedResponse {
   constructor(status: number, what: string, reasons: readonly string[]) {
     super(status, what);
     if (reasons.length > 0) this.message += `: ${reasons.join("; ")}`;

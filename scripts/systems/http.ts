@@ -39,7 +39,7 @@ export class Unreachable extends Error {
 }
 
 /** The answer has an unexpected status or form. Its body is left out: it may repeat what was sent. */
-export class UnexpectedAnswer extends Error {
+export class UnexpectedResponse extends Error {
   constructor(
     readonly status: number,
     what: string,
@@ -70,7 +70,7 @@ export interface RequestOptions extends TransportOptions {
   readonly onData?: (piece: Buffer) => void;
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly text: string;
@@ -85,7 +85,7 @@ export interface ClockOffset {
 }
 
 /** @throws Unreachable when there is no HTTP answer */
-export function request(url: string, options: RequestOptions = {}): Promise<Answer> {
+export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   const { protocol, host } = new URL(url);
   const secure = protocol === "https:";
   const {
@@ -161,7 +161,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Answ
           status: response.statusCode ?? 0,
           headers: response.headers,
           text: Buffer.concat(chunks).toString("utf8"),
-          clockOffset: offsetOf(response.headers.date, sentAt, arrivedAt),
+          clockOffset: estimateClockOffset(response.headers.date, sentAt, arrivedAt),
         });
       });
     });
@@ -171,18 +171,18 @@ export function request(url: string, options: RequestOptions = {}): Promise<Answ
 
 /**
  * The answer's body as JSON.
- * @throws UnexpectedAnswer when it is none
+ * @throws UnexpectedResponse when it is none
  */
-export function json(answer: Answer, what: string): unknown {
+export function json(answer: HttpResponse, what: string): unknown {
   try {
     return JSON.parse(answer.text);
   } catch {
-    throw new UnexpectedAnswer(answer.status, `${what} (no JSON)`);
+    throw new UnexpectedResponse(answer.status, `${what} (no JSON)`);
   }
 }
 
 /** Whole seconds name the start of a second: the middle of it is the best guess. */
-export function offsetOf(
+export function estimateClockOffset(
   date: string | number | undefined,
   sentAt: number,
   arrivedAt: number,

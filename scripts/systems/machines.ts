@@ -10,7 +10,7 @@ export const LEGACY = "legacy";
  * @param identityFile of the key that opens it. @default what the operator's ssh finds
  * @throws Error when there is no such machine, or nobody knows its host key
  */
-export function machineNamed({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
+export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
   const machine = name === LEGACY ? legacy.host : nodes.find((node) => node.name === name);
   if (!machine)
     throw new Error(`"${name}" is no app node of "${of}"; there are: ${nodes.map((node) => node.name).join(", ")}`);

@@ -1,7 +1,7 @@
 /** An image registry (OCI distribution API): does it answer, may these credentials pull, and what does it have? */
 import { createHash } from "node:crypto";
 import { z } from "zod";
-import { json, request, Unreachable, UnexpectedAnswer, type Answer, type TransportOptions } from "./http";
+import { json, request, Unreachable, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
 
 export interface RegistryCredentials {
   readonly username: string;
@@ -74,13 +74,13 @@ export class RegistryClient {
     if (answer === undefined || answer.status === 401 || answer.status === 403) return "refused";
     if (answer.status === 404) return "no-such-repository";
     if (answer.status === 200) return "granted";
-    throw new UnexpectedAnswer(answer.status, `${this.host}/${repository}`);
+    throw new UnexpectedResponse(answer.status, `${this.host}/${repository}`);
   }
 
   /**
    * Digest of what a tag or a digest names; undefined when the registry has none of that name.
    * @param repository without the host
-   * @throws UnexpectedAnswer with status 401 or 403 when it may not be read
+   * @throws UnexpectedResponse with status 401 or 403 when it may not be read
    */
   async digest(repository: string, reference: string): Promise<string | undefined> {
     const answer = await this.get(repository, `manifests/${reference}`);
@@ -89,7 +89,7 @@ export class RegistryClient {
 
   /**
    * Manifest digests by platform, such as "linux/amd64"; undefined when the registry lacks the image.
-   * @throws UnexpectedAnswer with status 401 or 403 when it may not be read
+   * @throws UnexpectedResponse with status 401 or 403 when it may not be read
    */
   async platforms(repository: string, reference: string): Promise<ReadonlyMap<string, string> | undefined> {
     const answer = await this.get(repository, `manifests/${reference}`);
@@ -110,7 +110,7 @@ export class RegistryClient {
   }
 
   /** A manifest or a blob; undefined when there is none. */
-  private async get(repository: string, path: string): Promise<Answer | undefined> {
+  private async get(repository: string, path: string): Promise<HttpResponse | undefined> {
     const { scheme } = await this.state();
     const headers = { accept: MANIFESTS };
     let url = `${scheme}://${this.host}/v2/${repository}/${path}`;
@@ -122,7 +122,7 @@ export class RegistryClient {
       answer = await request(url, { ...this.transport, headers });
     }
     if (answer?.status === 404) return undefined;
-    if (answer?.status !== 200) throw new UnexpectedAnswer(answer?.status ?? 401, `${this.host}/${repository}`);
+    if (answer?.status !== 200) throw new UnexpectedResponse(answer?.status ?? 401, `${this.host}/${repository}`);
     return answer;
   }
 
@@ -137,18 +137,18 @@ export class RegistryClient {
 
   private async probeBy(scheme: "https" | "http"): Promise<RegistryState> {
     const { status } = await request(`${scheme}://${this.host}/v2/`, this.transport);
-    if (status !== 200 && status !== 401) throw new UnexpectedAnswer(status, `${this.host}/v2/`);
+    if (status !== 200 && status !== 401) throw new UnexpectedResponse(status, `${this.host}/v2/`);
     return { scheme, open: status === 200 };
   }
 
   /** Answers the registry's challenge; undefined when the credentials are not accepted. */
   private async authenticated(
     url: string,
-    challenged: Answer,
+    challenged: HttpResponse,
     scheme: string,
     repository: string,
     headers: Readonly<Record<string, string>> = {},
-  ): Promise<Answer | undefined> {
+  ): Promise<HttpResponse | undefined> {
     const challenges = parseChallenges(challenged.headers["www-authenticate"] ?? "");
     const basic: Record<string, string> = this.credentials
       ? {
@@ -159,18 +159,18 @@ export class RegistryClient {
     if (bearer === undefined) {
       if (challenges.some(({ scheme: of }) => of === "basic"))
         return request(url, { ...this.transport, headers: { ...headers, ...basic } });
-      throw new UnexpectedAnswer(401, `${this.host} (no challenge that is understood)`);
+      throw new UnexpectedResponse(401, `${this.host} (no challenge that is understood)`);
     }
 
     const realm = new URL(bearer.realm);
     // The server names the realm: a password must not take a weaker way than to the registry itself.
     if (scheme === "https" && realm.protocol !== "https:")
-      throw new UnexpectedAnswer(401, `${this.host} (its token service ${realm.host} is not reached by TLS)`);
+      throw new UnexpectedResponse(401, `${this.host} (its token service ${realm.host} is not reached by TLS)`);
     if (bearer.service) realm.searchParams.set("service", bearer.service);
     realm.searchParams.set("scope", `repository:${repository}:pull`);
     const given = await request(realm.href, { ...this.transport, headers: basic });
     if (given.status === 401 || given.status === 403) return undefined;
-    if (given.status !== 200) throw new UnexpectedAnswer(given.status, realm.host);
+    if (given.status !== 200) throw new UnexpectedResponse(given.status, realm.host);
     const { token, access_token: accessToken } = tokenSchema.parse(json(given, realm.host));
     return request(url, {
       ...this.transport,
@@ -180,7 +180,7 @@ export class RegistryClient {
 }
 
 /** Computed from the bytes, not taken from a header. */
-function digestOf({ text }: Answer): string {
+function digestOf({ text }: HttpResponse): string {
   return `sha256:${createHash("sha256").update(text).digest("hex")}`;
 }
 

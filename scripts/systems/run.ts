@@ -21,7 +21,7 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface Finished {
+export interface RunResult {
   readonly status: number;
   /** Standard output. */
   readonly output: string;
@@ -53,7 +53,7 @@ function lastLines(text: string, count: number): string {
  * @throws RunFailed when the status is not one of `accept`
  * @throws Error when the program is not there
  */
-export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<Finished> {
+export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { accept = [0], log } = options;
   if (log) {
     mkdirSync(dirname(log), { recursive: true });

@@ -1,25 +1,25 @@
 /** Secrets of the catalog, one at a time. */
 import { SECRETS } from "../../contracts/secrets";
-import { Missing } from "./credentials";
-import { atHand, type Door } from "./door";
-import { UnexpectedAnswer, Unreachable } from "./http";
+import { MissingCredential } from "./credentials";
+import { ifCredentialed, type Connection } from "./connection";
+import { UnexpectedResponse, Unreachable } from "./http";
 import { undeleteCommand } from "./vault";
 
 /**
  * From a variable of its name, for the day on which Vault is gone too, otherwise from Vault.
  * @throws Error that says where it belongs
  */
-export async function secretValue(door: Door, field: string): Promise<string> {
-  const given = door.variables[field]?.trim();
+export async function secretValue(connection: Connection, field: string): Promise<string> {
+  const given = connection.variables[field]?.trim();
   if (given) return given;
   const home = SECRETS.find((candidate) => candidate.field === field);
   if (!home) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
-  const { kvMount } = door.env.vault;
+  const { kvMount } = connection.env.vault;
   const place = `${kvMount}/${home.path}`;
   const otherwise = `or export ${field} from your own copy`;
-  const vault = atHand(() => door.vault(`read ${place}`));
+  const vault = ifCredentialed(() => connection.vault(`read ${place}`));
   if (!vault)
-    throw new Missing(
+    throw new MissingCredential(
       `neither ${field} nor VAULT_TOKEN is set; export one of them: ${field}="$(vault kv get -mount=${kvMount} -field=${field} ${home.path})", or a token that may read ${place}`,
     );
   try {
@@ -28,7 +28,7 @@ export async function secretValue(door: Door, field: string): Promise<string> {
     const undelete = undeleteCommand(kvMount, home.path, secret);
     if (undelete) throw new Error(`${place}, which holds ${field}, is deleted in Vault.\nFix: ${undelete}`);
   } catch (error) {
-    if (error instanceof UnexpectedAnswer && error.status === 403)
+    if (error instanceof UnexpectedResponse && error.status === 403)
       throw new Error(
         `the token in VAULT_TOKEN may not read ${place}, where ${field} is (${home.purpose}); use one that may, ${otherwise}`,
       );

@@ -164,7 +164,7 @@ function run(
  * @param command words; they are seen in the node's list of processes, so no secret may be among them
  * @returns the command's exit status
  */
-export async function attached(
+export async function runInteractive(
   target: SshTarget,
   command: readonly string[],
   { terminal, program = "ssh" }: { readonly terminal: boolean; readonly program?: string },

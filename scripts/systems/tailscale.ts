@@ -1,6 +1,13 @@
 /** Tailscale's API, as far as the CLI asks it. */
 import { z } from "zod";
-import { json, request, UnexpectedAnswer, type Answer, type RequestOptions, type TransportOptions } from "./http";
+import {
+  json,
+  request,
+  UnexpectedResponse,
+  type HttpResponse,
+  type RequestOptions,
+  type TransportOptions,
+} from "./http";
 
 export const TAILSCALE_API = "https://api.tailscale.com";
 
@@ -70,7 +77,7 @@ export class TailscaleClient {
       throw new TailscaleDenied(answer.status, "to validate a policy");
     // A policy that cannot be read is status 400, one whose tests fail is 200 with a message.
     if (answer.status !== 200 && answer.status !== 400)
-      throw new UnexpectedAnswer(answer.status, "Tailscale's policy validation");
+      throw new UnexpectedResponse(answer.status, "Tailscale's policy validation");
     if (answer.text.trim() === "") return [];
     const { message, data } = validationSchema.parse(json(answer, "Tailscale's policy validation"));
     if (!message && answer.status === 200) return [];
@@ -94,11 +101,11 @@ export class TailscaleClient {
     const answer = await this.send(path, { headers: { accept: "application/json" } });
     // 404: Tailscale hides a tailnet from clients that may not see it.
     if ([401, 403, 404].includes(answer.status)) throw new TailscaleDenied(answer.status, what);
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Tailscale, asked for ${what},`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Tailscale, asked for ${what},`);
     return json(answer, what);
   }
 
-  private async send(path: string, options: RequestOptions): Promise<Answer> {
+  private async send(path: string, options: RequestOptions): Promise<HttpResponse> {
     this.authorization ??= this.authorize();
     const headers = { ...options.headers, authorization: await this.authorization };
     return request(`${this.base}/api/v2/tailnet/${encodeURIComponent(this.tailnet)}/${path}`, {
@@ -123,7 +130,7 @@ export class TailscaleClient {
     });
     if (answer.status === 400 || answer.status === 401 || answer.status === 403)
       throw new TailscaleDenied(answer.status, "the OAuth client");
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, "Tailscale's OAuth service");
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, "Tailscale's OAuth service");
     return `Bearer ${z.object({ access_token: z.string() }).parse(json(answer, "Tailscale's OAuth service")).access_token}`;
   }
 }

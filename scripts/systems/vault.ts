@@ -3,10 +3,10 @@ import { z } from "zod";
 import { parseJson } from "../command/json";
 import {
   json,
-  offsetOf,
+  estimateClockOffset,
   request,
-  UnexpectedAnswer,
-  type Answer,
+  UnexpectedResponse,
+  type HttpResponse,
   type ClockOffset,
   type TransportOptions,
 } from "./http";
@@ -92,7 +92,7 @@ export class VaultClient {
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
     const answer = await this.send("/v1/sys/health");
-    if (!HEALTH_STATUSES.includes(answer.status)) throw new UnexpectedAnswer(answer.status, "Vault's health");
+    if (!HEALTH_STATUSES.includes(answer.status)) throw new UnexpectedResponse(answer.status, "Vault's health");
     const health = healthSchema.parse(json(answer, "Vault's health"));
     return {
       initialized: health.initialized,
@@ -100,7 +100,7 @@ export class VaultClient {
       standby: health.standby,
       apart: APART[answer.status],
       version: health.version.replace(/\+.*$/, ""),
-      clock: offsetOf(health.server_time_utc, sentAt, Date.now()),
+      clock: estimateClockOffset(health.server_time_utc, sentAt, Date.now()),
     };
   }
 
@@ -132,7 +132,7 @@ export class VaultClient {
 
   /**
    * A secret; undefined when nothing is at the path.
-   * @throws UnexpectedAnswer with status 403 when the token may not read it
+   * @throws UnexpectedResponse with status 403 when the token may not read it
    */
   async readSecret(mount: string, path: string): Promise<VaultSecret | undefined> {
     const answer = await this.send(`/v1/${mount}/data/${path}`);
@@ -153,7 +153,7 @@ export class VaultClient {
   /**
    * Writes fields of a secret, and leaves its others as they are.
    * @param before as it was read: a secret that another client changed since is left alone
-   * @throws UnexpectedAnswer with status 403 when the token may not write it, 400 when it was changed since
+   * @throws UnexpectedResponse with status 403 when the token may not write it, 400 when it was changed since
    */
   async writeSecret(
     mount: string,
@@ -163,7 +163,7 @@ export class VaultClient {
   ): Promise<void> {
     const data = { ...before?.fields, ...before?.beside, ...fields };
     const answer = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Writing Vault's secret ${path}`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Writing Vault's secret ${path}`);
   }
 
   private async mountsOf(path: string, what: string): Promise<ReadonlyMap<string, VaultMount> | undefined> {
@@ -178,12 +178,12 @@ export class VaultClient {
     );
   }
 
-  private read(answer: Answer, what: string): unknown {
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+  private read(answer: HttpResponse, what: string): unknown {
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return json(answer, what);
   }
 
-  private send(path: string, body?: unknown): Promise<Answer> {
+  private send(path: string, body?: unknown): Promise<HttpResponse> {
     const headers = {
       "x-vault-request": "true",
       ...(this.token && path !== "/v1/sys/health" ? { "x-vault-token": this.token } : {}),

@@ -1,6 +1,6 @@
 /** Vultr's API, as far as the CLI asks it. What it sells is public; only what one has needs a key. */
 import { z } from "zod";
-import { json, request, UnexpectedAnswer, type Answer, type TransportOptions } from "./http";
+import { json, request, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
 
 export const VULTR_API = "https://api.vultr.com";
 
@@ -26,7 +26,7 @@ export class VultrClient {
   /** Ids of the plans that can be ordered in a region now. */
   async availablePlans(region: string): Promise<string[]> {
     const answer = await this.get(`regions/${encodeURIComponent(region)}/availability`);
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Vultr, asked for the plans of ${region},`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Vultr, asked for the plans of ${region},`);
     return z.object({ available_plans: z.array(z.string()) }).parse(json(answer, "Vultr's plans")).available_plans;
   }
 
@@ -39,7 +39,7 @@ export class VultrClient {
   async keyAccepted(): Promise<boolean> {
     const { status } = await this.get("instances?per_page=1", this.key);
     if (status === 401 || status === 403) return false;
-    if (status !== 200) throw new UnexpectedAnswer(status, "Vultr's instances");
+    if (status !== 200) throw new UnexpectedResponse(status, "Vultr's instances");
     return true;
   }
 
@@ -50,7 +50,7 @@ export class VultrClient {
       const answer = await this.get(
         `${what}?per_page=${PAGE_SIZE}${cursor ? `&cursor=${encodeURIComponent(cursor)}` : ""}`,
       );
-      if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Vultr's ${what}`);
+      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Vultr's ${what}`);
       const body = json(answer, `Vultr's ${what}`);
       entries.push(...z.array(entry).parse(z.record(z.string(), z.unknown()).parse(body)[what]));
       cursor = linksSchema.parse(body).meta?.links?.next ?? "";
@@ -59,7 +59,7 @@ export class VultrClient {
     return entries;
   }
 
-  private get(path: string, key?: string): Promise<Answer> {
+  private get(path: string, key?: string): Promise<HttpResponse> {
     const headers: Record<string, string> = key ? { authorization: `Bearer ${key}` } : {};
     return request(`${this.base}/v2/${path}`, { ...this.transport, headers });
   }

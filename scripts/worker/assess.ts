@@ -1,7 +1,7 @@
 /** Who may run the worker, who runs it, and if nobody, why. Pure: takes what was seen, and returns text for people and one verdict. */
 import { JOBS } from "../../contracts/services";
-import type { LeaseSeen, WorkerSeen } from "./look";
-import { SIDES, type Side } from "./sources";
+import type { LeaseSeen, WorkerSeen } from "./read-lease";
+import { SIDES, type Side } from "../systems/sides";
 
 /** The next commands, as they are typed in this environment. */
 export interface Commands {

@@ -2,33 +2,35 @@
 import { Argument, Command, Option } from "commander";
 import type { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { framed, Refusal, type Surroundings, type Task } from "../command/frame";
-import { duration } from "../command/options";
-import { STATUS } from "../command/status";
-import { claimsOf } from "../procedure/claimed";
-import { unleasedWorkers } from "../migration/data-move/world/legacy";
-import type { Door } from "../systems/door";
+import { createActionFactory, type CommandContext } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import { UserError } from "../command/errors";
+import { parseDuration } from "../command/options";
+import { EXIT } from "../command/exit-codes";
+import { openClaims } from "../procedure/open-claims";
+import { unleasedWorkers } from "../systems/legacy/connect";
+import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
 import { unasked } from "./explain";
 import { GIVE_TIMEOUT, giveWorker, type GiveResult } from "./give";
 import { leaseAccess, leaseCommands, type LeaseAccess } from "./lease-access";
 import { LEGACY_STOPPED } from "./legacy-proof";
-import { lookAtLease } from "./look";
-import { SIDES, type Side } from "./sources";
+import { readLease } from "./read-lease";
+import { SIDES, type Side } from "../systems/sides";
 import { alarmOf, textGiven, textLease } from "./text";
 
-export interface LeaseSurroundings extends Surroundings {
+export interface LeaseDependencies extends CommandIo {
   /** @default the environment's */
-  readonly access?: (door: Door) => LeaseAccess;
+  readonly access?: (connection: Connection) => LeaseAccess;
   /** Workers without the lease. @default a look at the legacy host's processes */
-  readonly unleased?: (door: Door) => Promise<readonly string[]>;
+  readonly unleased?: (connection: Connection) => Promise<readonly string[]>;
 }
 
-export function leaseCommand(environment: () => Environment, surroundings: LeaseSurroundings = {}): Command {
-  const { access = leaseAccess, unleased = unleasedWorkers } = surroundings;
-  const explain = async (error: unknown, { door }: Task): Promise<string> =>
-    error instanceof Refusal ? error.message : unasked(error, () => access(door));
-  const run = framed(environment, surroundings, { explain });
+export function leaseCommand(environment: () => Environment, io: LeaseDependencies = {}): Command {
+  const { access = leaseAccess, unleased = unleasedWorkers } = io;
+  const explain = async (error: unknown, { connection }: CommandContext): Promise<string> =>
+    error instanceof UserError ? error.message : unasked(error, () => access(connection));
+  const run = createActionFactory(environment, io, { explain });
   const command = new Command("lease")
     .description("the worker's lease: who may run the worker, who runs it, and its hand-over")
     .addHelpText("after", CREDENTIALS);
@@ -43,16 +45,16 @@ export function leaseCommand(environment: () => Environment, surroundings: Lease
         "Exit status: 0 when exactly one worker runs, under the right owner, 1 when not, 2 when it could not be asked.",
     )
     .action(
-      run(async ({ env, door, answer }) => {
-        const { sources, address } = access(door);
-        const status = assessLease(await lookAtLease(sources, () => unleased(door)), leaseCommands(env));
-        answer(
+      run(async ({ env, connection, printResult }) => {
+        const { sources, address } = access(connection);
+        const status = assessLease(await readLease(sources, () => unleased(connection)), leaseCommands(env));
+        printResult(
           { environment: env.name, ...status },
           [alarmOf(status), `The worker's lease in "${env.name}", by Consul at ${address}`, textLease(status)]
             .filter(Boolean)
             .join("\n"),
         );
-        return status.well ? STATUS.well : STATUS.notWell;
+        return status.well ? EXIT.ok : EXIT.failed;
       }),
     );
 
@@ -64,7 +66,7 @@ export function leaseCommand(environment: () => Environment, surroundings: Lease
     .addArgument(new Argument("<side>", "who is to run it").choices(SIDES))
     .addOption(
       new Option("--timeout <duration>", "how long to wait for the new side, for example 90s")
-        .argParser(duration)
+        .argParser(parseDuration)
         .default(GIVE_TIMEOUT, GIVE_TIMEOUT.toString()),
     )
     .option(
@@ -86,25 +88,25 @@ export function leaseCommand(environment: () => Environment, surroundings: Lease
     .action(
       run(
         async (
-          { env, door, answer, json, write, signal },
+          { env, connection, printResult, json, write, signal },
           to: Side,
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
         ) => {
-          const { sources, address } = access(door);
+          const { sources, address } = access(connection);
           const commands = leaseCommands(env);
           const say = json ? () => undefined : write;
           say(`The worker of "${env.name}" is to be given to ${to}, by Consul at ${address}`);
           const result = await giveWorker(sources, to, {
             commands,
             legacyWorkerStopped,
-            claim: () => claimsOf(door, say).take(`give-${to}`),
-            seeUnleased: () => unleased(door),
+            claim: () => openClaims(connection, say).take(`give-${to}`),
+            seeUnleased: () => unleased(connection),
             timeout,
             signal,
             say,
           });
           const lastError = result.outcome === "not-taken" ? { lastError: result.lastError?.message } : {};
-          answer({ environment: env.name, to, ...result, ...lastError }, () => textGiven(result, to, commands));
+          printResult({ environment: env.name, to, ...result, ...lastError }, () => textGiven(result, to, commands));
           return statusOf(result);
         },
         { explain, interrupt: {} },
@@ -114,8 +116,8 @@ export function leaseCommand(environment: () => Environment, surroundings: Lease
 }
 
 function statusOf({ outcome }: GiveResult): number {
-  if (outcome === "interrupted") return STATUS.interrupted;
-  return outcome === "given" || outcome === "already" ? STATUS.well : STATUS.notWell;
+  if (outcome === "interrupted") return EXIT.interrupted;
+  return outcome === "given" || outcome === "already" ? EXIT.ok : EXIT.failed;
 }
 
 const CREDENTIALS = `

@@ -3,9 +3,11 @@ import { z } from "zod";
 import { serviceName } from "../../contracts/services";
 import type { KvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { consulServers, type AskConsul } from "../systems/consul/servers";
-import { json, UnexpectedAnswer, type Answer, type TransportOptions } from "../systems/http";
-import type { LeaseKeys, LeaseSources, RegisteredWorker, SessionDetails, Side } from "./sources";
+import { consulServers, type ConsulRequest } from "../systems/consul/servers";
+import { json, UnexpectedResponse, type HttpResponse, type TransportOptions } from "../systems/http";
+import type { LeaseKeys, LeaseSources, SessionDetails } from "./sources";
+import type { RegisteredWorker } from "../systems/connection";
+import type { Side } from "../systems/sides";
 
 /** The token may not read the keys. Consul answers with nothing instead of a refusal. */
 export class KeysHidden extends Error {}
@@ -32,7 +34,7 @@ const ALLOCATION = /^_nomad-task-([0-9a-f-]{36})-/;
 
 export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
   readonly keys: LeaseSources["keys"];
-  private readonly send: AskConsul;
+  private readonly send: ConsulRequest;
 
   /** @param addresses of several servers, or one; each request goes to the first that answers */
   constructor(
@@ -112,8 +114,8 @@ export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
   }
 }
 
-function must(answer: Answer, what: string): Answer {
-  if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+function must(answer: HttpResponse, what: string): HttpResponse {
+  if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
   return answer;
 }
 

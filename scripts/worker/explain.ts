@@ -1,6 +1,6 @@
 /** Why the lease could not be looked at: what, why it matters, how to mend it. */
-import { UnexpectedAnswer } from "../systems/http";
-import { ask } from "../health/doctor/explain";
+import { UnexpectedResponse } from "../systems/http";
+import { checkService } from "../systems/service-check";
 import type { LeaseAccess } from "./lease-access";
 import { KeysHidden } from "./consul";
 
@@ -13,9 +13,9 @@ export async function unasked(
 ): Promise<string> {
   const said = (what: string, mend: string): string => `who runs the worker could not be asked: ${what}\n  ${mend}`;
   if (error instanceof KeysHidden) return said(error.message, `CONSUL_HTTP_TOKEN: ${NEEDED}`);
-  if (error instanceof UnexpectedAnswer && error.status === 403)
+  if (error instanceof UnexpectedResponse && error.status === 403)
     return said(`${error.message}: Consul does not know the token, or refuses it this`, `CONSUL_HTTP_TOKEN: ${NEEDED}`);
-  if (error instanceof UnexpectedAnswer && error.status >= 500)
+  if (error instanceof UnexpectedResponse && error.status >= 500)
     return said(
       `${error.message}: its servers have no leader, or it cannot be reached from the one that was asked`,
       "Wait for an election (seconds) and repeat; then on a Consul server: consul operator raft list-peers",
@@ -27,7 +27,7 @@ export async function unasked(
     return (error as Error).message;
   }
   const { address, caVariable, caGiven } = access;
-  const outcome = await ask(
+  const outcome = await checkService(
     { name: "Consul", address, caVariable, caGiven, look: `curl ${address}/v1/status/leader` },
     () => Promise.reject(error as Error),
   ).catch(() => undefined);

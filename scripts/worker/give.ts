@@ -7,10 +7,11 @@
 import { Duration } from "../../contracts/units";
 import { assessLease, sideOf, takenUnderOwner, type Commands, type LeaseStatus } from "./assess";
 import { legacyUnderLease } from "./legacy-proof";
-import { lookAtLease, type LeaseSeen, type SeeUnleased } from "./look";
-import type { LeaseKeys, LeaseSources, OwnerKey, Side } from "./sources";
-import { seconds } from "../command/seconds";
-import type { Held } from "../procedure/claims";
+import { readLease, type LeaseSeen, type SeeUnleased } from "./read-lease";
+import type { LeaseKeys, LeaseSources, OwnerKey } from "./sources";
+import type { Side } from "../systems/sides";
+import { formatElapsed } from "../command/format";
+import type { HeldClaim } from "../procedure/claims";
 
 /** The old side's grace is 20 s, and a session that nobody renews keeps the lease for 20 s and its lock-delay of 12 s; then the new side's next look. */
 export const GIVE_TIMEOUT = Duration.seconds(60);
@@ -28,7 +29,7 @@ export interface GiveOptions {
   /** The caller states that no legacy worker runs outside the lease. Needed when Nomad is given the worker while legacy does not hold the lease; ignored otherwise. */
   readonly legacyWorkerStopped: boolean;
   /** Keeps others from moving the worker meanwhile; throws when another command does already. @default the caller has a claim */
-  readonly claim?: () => Promise<Held | undefined>;
+  readonly claim?: () => Promise<HeldClaim | undefined>;
   /** Called before Nomad is given the worker: the caller's statement may be some minutes old. @default no look */
   readonly seeUnleased?: SeeUnleased;
   /** From the change until the new side must have the lease. @default 60 s */
@@ -86,12 +87,12 @@ export type GiveResult =
   | { readonly outcome: "interrupted"; readonly changed: boolean; readonly from: string };
 
 /**
- * @throws Refusal while something else moves the worker
+ * @throws UserError while something else moves the worker
  * @throws Error when Consul could not be asked; whether the owner was changed then is in the key
  */
 export async function giveWorker(sources: LeaseSources, to: Side, options: GiveOptions): Promise<GiveResult> {
   const { commands, say = () => undefined } = options;
-  const before = await lookAtLease(sources);
+  const before = await readLease(sources);
   const { owner } = before;
   if (!owner) return { outcome: "refused", why: "no-key", found: undefined };
   const found = assessLease(before, commands);
@@ -116,7 +117,7 @@ async function handOver(
   options: GiveOptions,
   before: LeaseSeen,
   owner: OwnerKey,
-  claim: Held | undefined,
+  claim: HeldClaim | undefined,
 ): Promise<GiveResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
   const began = now();
@@ -196,7 +197,7 @@ async function waitForHolder(
   const onKeys = ({ lease }: LeaseKeys): void => {
     if (held !== undefined && releasedAfterMs === undefined && lease.session !== held) {
       releasedAfterMs = now() - began;
-      say(`the lease was given back after ${seconds(releasedAfterMs)}`);
+      say(`the lease was given back after ${formatElapsed(releasedAfterMs)}`);
     }
   };
   while (!signal?.aborted) {
@@ -207,7 +208,7 @@ async function waitForHolder(
       if (takenUnderOwner(keys)) heldAfterMs ??= now() - began;
       // A holder that did not see another owner in between has kept the lease.
       if (keys.lease.session !== undefined) {
-        status = assessLease(await lookAtLease(sources), commands);
+        status = assessLease(await readLease(sources), commands);
         if (status.well)
           return { outcome: "given", changed, from, tookMs: heldAfterMs ?? now() - began, releasedAfterMs, status };
       }
@@ -236,7 +237,7 @@ async function lastLook(
   commands: Commands,
   before: LeaseStatus | undefined,
 ): Promise<LeaseStatus | undefined> {
-  return lookAtLease(sources).then(
+  return readLease(sources).then(
     (seen) => assessLease(seen, commands),
     () => before,
   );

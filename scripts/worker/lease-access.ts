@@ -3,8 +3,8 @@ import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
 import type { Environment } from "../../environments/schema";
 import { gvfxFor } from "../command/invocation";
-import type { Door } from "../systems/door";
-import { helpOf } from "../systems/doors";
+import type { Connection } from "../systems/connection";
+import { commandHints } from "../systems/connect";
 import type { Commands } from "./assess";
 import { LeaseConsul } from "./consul";
 import { LEGACY_STOPPED } from "./legacy-proof";
@@ -46,10 +46,10 @@ export function workerState(body: unknown): WorkerState {
   };
 }
 
-/** @throws Missing, or Error when a lab is not up */
-export function leaseAccess(door: Door): LeaseAccess {
-  const { addresses, token, transport, caVariable } = door.consul();
-  const consul = new LeaseConsul(addresses, token, kvPaths(door.env.nomad.namespace), transport);
+/** @throws MissingCredential, or Error when a lab is not up */
+export function leaseAccess(connection: Connection): LeaseAccess {
+  const { addresses, token, transport, caVariable } = connection.consul();
+  const consul = new LeaseConsul(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
   return {
     sources: {
       keys: consul.keys,
@@ -57,7 +57,7 @@ export function leaseAccess(door: Door): LeaseAccess {
       session: (id) => consul.session(id),
       workers: () => consul.workers(),
       setOwner: (to, index) => consul.setOwner(to, index),
-      workerState: async (worker) => workerState(await door.workerState(worker)),
+      workerState: async (worker) => workerState(await connection.workerState(worker)),
     },
     address: addresses[0],
     caVariable,
@@ -68,7 +68,7 @@ export function leaseAccess(door: Door): LeaseAccess {
 /** The commands that help, as they are typed for an environment. */
 export function leaseCommands(env: Environment): Commands {
   const gvfx = gvfxFor(env.name);
-  const help = helpOf(env);
+  const help = commandHints(env);
   const { checkout, pidFiles, commands } = env.legacy;
   return {
     status: `${gvfx} lease status`,

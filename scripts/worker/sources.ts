@@ -1,9 +1,6 @@
 /** What the lease's commands see and change, as an interface: Consul and the workers in earnest, doubles in tests. */
-import { WORKER_OWNERS } from "../../contracts/services";
-
-/** Who can run the worker. */
-export type Side = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
-export const SIDES = WORKER_OWNERS.filter((owner): owner is Side => owner !== "nobody");
+import type { Side } from "../systems/sides";
+import type { RegisteredWorker } from "../systems/connection";
 
 export interface OwnerKey {
   readonly value: string;
@@ -36,15 +33,6 @@ export interface SessionDetails {
   readonly ttlSeconds: number;
   /** Seconds for which nobody can take the lease after the session ended without releasing it. */
   readonly lockDelaySeconds: number;
-}
-
-/** An allocation of the worker that Consul's catalog has. */
-export interface RegisteredWorker {
-  readonly allocation: string;
-  readonly node: string;
-  readonly address: string;
-  readonly port: number;
-  readonly passing: boolean;
 }
 
 /** What the lease program in an allocation says of itself on /state. */

@@ -1,9 +1,9 @@
 /** The lease's status and a hand-over's result, for people. */
 import { workerOf, type Commands, type LeaseStatus } from "./assess";
-import { seconds } from "../command/seconds";
+import { formatElapsed } from "../command/format";
 import type { GiveResult } from "./give";
 import { LEGACY_STOPPED, textUnproven } from "./legacy-proof";
-import { SIDES, type Side } from "./sources";
+import { SIDES, type Side } from "../systems/sides";
 
 /** What an operator must know before anything else. */
 export function alarmOf({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
@@ -72,7 +72,7 @@ function workerRows({ workers }: LeaseStatus["seen"]): [string, string][] {
     return [
       "worker",
       `${where}: ${phase} since ${since}${reason ? `, ${reason}` : ""}; ` +
-        `${childPid === null ? "no worker runs in it" : `its worker is PID ${childPid}`}${remainingMs === null ? "" : `; ${seconds(remainingMs)} left without a renewal`}`,
+        `${childPid === null ? "no worker runs in it" : `its worker is PID ${childPid}`}${remainingMs === null ? "" : `; ${formatElapsed(remainingMs)} left without a renewal`}`,
     ];
   });
 }
@@ -88,10 +88,10 @@ export function textGiven(result: GiveResult, to: Side, commands: Commands): str
       const released =
         result.releasedAfterMs === undefined
           ? ""
-          : `; the old side had given it back after ${seconds(result.releasedAfterMs)}`;
+          : `; the old side had given it back after ${formatElapsed(result.releasedAfterMs)}`;
       return result.changed
-        ? `Given: ${result.status.runs}. The hand-over took ${seconds(result.tookMs)}${released}.`
-        : `The owner was ${to} already; nothing was changed. ${result.status.runs}, after ${seconds(result.tookMs)} of waiting.`;
+        ? `Given: ${result.status.runs}. The hand-over took ${formatElapsed(result.tookMs)}${released}.`
+        : `The owner was ${to} already; nothing was changed. ${result.status.runs}, after ${formatElapsed(result.tookMs)} of waiting.`;
     }
     case "refused":
       if (result.why === "legacy-unproven") return textUnproven(result.status, commands);
@@ -113,7 +113,7 @@ export function textGiven(result: GiveResult, to: Side, commands: Commands): str
         : "Interrupted; nothing was changed.";
     case "not-taken":
       return [
-        `${workerOf(to)} has not taken the lease within ${seconds(result.waitedMs)}. The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}, and stays so.`,
+        `${workerOf(to)} has not taken the lease within ${formatElapsed(result.waitedMs)}. The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}, and stays so.`,
         ...(result.status ? [`  may run  ${result.status.mayRun}`, `  runs     ${result.status.runs}`] : []),
         ...(result.lastError ? [`  at last Consul could not be asked: ${result.lastError.message}`] : []),
         ...(result.status?.next ?? []).map((line) => `  ${line}`),

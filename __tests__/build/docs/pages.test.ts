@@ -1,23 +1,24 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { docsCommand, generatedPages } from "../../../scripts/build/docs/command";
+import { docsCommand } from "../../../scripts/build/docs/command";
 import { addressesOf, FOUNDATION_ROWS, rowAddresses } from "../../../scripts/build/docs/foundation";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { synthesizeStacks } from "../../stacks/synthesized";
 import { environment } from "../../jobs/worked-example";
+import { createProgram, renderDocs } from "../../../scripts/registry";
 
 const root = join(__dirname, "..", "..", "..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 const { foundation } = synthesizeStacks(environment);
 
 test("generated pages are what the code makes, and one that is not is named", async () => {
-  const pages = await generatedPages();
+  const pages = await renderDocs(createProgram(() => environment));
   for (const { file, text } of pages) expect(read(file)).toBe(text);
   const complaints: string[] = [];
-  const complain = (text: string): void => void complaints.push(text);
-  const check = docsCommand({ pages: async () => [...pages, { file: "docs/new.md", text: "# New\n" }], complain });
-  await parsed(check, ["--check"], complain);
+  const logError = (text: string): void => void complaints.push(text);
+  const check = docsCommand(async () => [...pages, { file: "docs/new.md", text: "# New\n" }], { logError });
+  await parsed(check, ["--check"], logError);
   const status = process.exitCode;
   process.exitCode = undefined;
   expectTranscript("docs", ["--check"], { written: "", complained: complaints.join("\n"), status });

@@ -2,12 +2,13 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
-import { runbooks } from "../../../scripts/build/docs/runbooks";
-import { gvfxProgram } from "../../../scripts/command/program";
+import { renderMigrationRunbooks } from "../../../scripts/migration/runbooks";
+import { createProgram } from "../../../scripts/registry";
 import { environment as production } from "../../jobs/worked-example";
+import { renderIncidentRunbooks } from "../../../scripts/build/runbooks/pages";
 
-const pages = runbooks(production);
-const program = gvfxProgram(() => production);
+const pages = [...renderMigrationRunbooks(production), ...renderIncidentRunbooks(production)];
+const program = createProgram(() => production);
 
 /** What of a typed command commander knows: subcommands down to the one, and its options. */
 function unknownPart(words: readonly string[]): string | undefined {

@@ -1,31 +1,31 @@
-import { doorTo } from "../../../scripts/systems/doors";
+import { connect } from "../../../scripts/systems/connect";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { apiAddresses, backfillAccess, runTimeout } from "../../../scripts/data/backfill/backfill-access";
-import { Missing } from "../../../scripts/systems/credentials";
+import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
 
 const lab = loadEnvironment("lab");
 
 test("Nomad's api is behind the gateway of either node, legacy's on its host; the lab's are on loopback", () => {
-  expect(apiAddresses(doorTo(production), "nomad")).toEqual(["http://100.64.0.11:8787", "http://100.64.0.12:8787"]);
-  expect(apiAddresses(doorTo(production), "legacy")).toEqual(["http://100.64.0.31:8787"]);
-  expect(apiAddresses(doorTo(lab), "nomad")).toEqual(["http://127.0.0.1:18787", "http://127.0.0.1:28787"]);
-  expect(apiAddresses(doorTo(lab), "legacy")).toEqual(["http://127.0.0.1:18788"]);
+  expect(apiAddresses(connect(production), "nomad")).toEqual(["http://100.64.0.11:8787", "http://100.64.0.12:8787"]);
+  expect(apiAddresses(connect(production), "legacy")).toEqual(["http://100.64.0.31:8787"]);
+  expect(apiAddresses(connect(lab), "nomad")).toEqual(["http://127.0.0.1:18787", "http://127.0.0.1:28787"]);
+  expect(apiAddresses(connect(lab), "legacy")).toEqual(["http://127.0.0.1:18788"]);
   const hidden: Environment = {
     ...lab,
     lab: { ...lab.lab!, published: lab.lab!.published.filter(({ port }) => port !== 8787) },
   };
-  expect(() => apiAddresses(doorTo(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
+  expect(() => apiAddresses(connect(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
 });
 
 test("without a token Nomad's api is not asked, and where the token is, is said", async () => {
-  const { api } = backfillAccess(doorTo(production, {}), "nomad");
-  await expect(api()).rejects.toThrow(Missing);
+  const { api } = backfillAccess(connect(production, {}), "nomad");
+  await expect(api()).rejects.toThrow(MissingCredential);
   await expect(api()).rejects.toThrow(/API_TOKEN="\$\(vault kv get -mount=gvfx -field=API_TOKEN app\/api-token\)"/);
 });
 
@@ -41,7 +41,7 @@ test("an api that does not answer is told with every address that was tried", as
       ports: { ...production.legacy.ports, api: port as never },
     },
   };
-  const { api } = backfillAccess(doorTo(env, {}), "legacy");
+  const { api } = backfillAccess(connect(env, {}), "legacy");
   await expect(api()).rejects.toThrow(
     problem("no-api-answers", { failures: [`http://127.0.0.1:${port} answered 503`] }),
   );

@@ -9,7 +9,7 @@ import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import type { Fields } from "../../../lab/doubles/convex/values/value";
 import { appApi } from "../../../scripts/data/backfill/app-api";
-import { backfillCommands, type BackfillSurroundings } from "../../../scripts/data/backfill/command";
+import { backfillCommands, type BackfillDependencies } from "../../../scripts/data/backfill/command";
 import { convexCalls } from "../../../scripts/data/backfill/convex-calls";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
@@ -85,10 +85,10 @@ const transcript = (words: string, scene = "", changing: readonly (readonly [str
     scene,
   );
 
-async function gvfx(words: string, surroundings: BackfillSurroundings = {}): Promise<string> {
+async function gvfx(words: string, io: BackfillDependencies = {}): Promise<string> {
   const commands = backfillCommands(() => env, {
     write: (text) => output.push(text),
-    complain: (text) => complaints.push(text),
+    logError: (text) => complaints.push(text),
     progress: silentProgress,
     folder: () => folder,
     access: async (_env, _side, signal) => ({
@@ -96,7 +96,7 @@ async function gvfx(words: string, surroundings: BackfillSurroundings = {}): Pro
       api: async () => appApi(platform.api, TOKEN),
     }),
     wait: async () => void (await new Promise((done) => setTimeout(done, 2))),
-    ...surroundings,
+    ...io,
   });
   const [name, ...args] = words.split(" ");
   const command = commands
@@ -190,7 +190,7 @@ describe("coverage", () => {
 
 describe("backfill", () => {
   /** Its clock goes by what is waited for. */
-  const quick = (clock = 0): BackfillSurroundings => ({
+  const quick = (clock = 0): BackfillDependencies => ({
     wait: async (time) => void (clock += time.milliseconds),
     clock: () => clock,
   });

@@ -6,7 +6,7 @@ const runs = { lockRuns: async () => [] };
 function data(...answers: readonly (readonly string[])[]) {
   const asked: string[] = [];
   const ask = async (sql: string) => answers[asked.push(sql) - 1] ?? [];
-  return { asked, market: postgresMarketData({ address: "here", ask }, ["BTC-USDT", "O'X"], runs) };
+  return { asked, market: postgresMarketData({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs) };
 }
 
 test("one question brings a feed's times of all pairs; another moment is another question", async () => {
@@ -31,14 +31,14 @@ test("candles by their interval, and where they begin and end", async () => {
 test("a question that failed is asked again", async () => {
   let times = 0;
   const ask = async () => (times++ === 0 ? Promise.reject(new Error("away")) : ["BTC-USDT|1000"]);
-  const market = postgresMarketData({ address: "here", ask }, ["BTC-USDT"], runs);
+  const market = postgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
   await expect(market.times("ticker", "BTC-USDT", 0)).rejects.toThrow("away");
   expect(await market.times("ticker", "BTC-USDT", 0)).toEqual([1000]);
 });
 
 test("before the app has written anything there is no row", async () => {
   const ask = () => Promise.reject(new Error('ERROR:  relation "bingx_candles" does not exist at character 9'));
-  const market = postgresMarketData({ address: "here", ask }, ["BTC-USDT"], runs);
+  const market = postgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([]);
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });

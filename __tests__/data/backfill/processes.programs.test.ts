@@ -109,7 +109,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     const complaints: string[] = [];
     const commands = backfillCommands(() => env, {
       write: (text) => output.push(text),
-      complain: (text) => complaints.push(text),
+      logError: (text) => complaints.push(text),
       progress: silentProgress,
       folder: () => folder,
       access: async () => ({

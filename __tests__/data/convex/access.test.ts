@@ -1,13 +1,13 @@
-import { doorTo } from "../../../scripts/systems/doors";
+import { connect } from "../../../scripts/systems/connect";
 import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { convexAccess, convexAddress } from "../../../scripts/data/convex/convex-access";
-import { adminKeyStore } from "../../../scripts/data/convex/admin-key-store";
-import { computeAdminKey, openAdminKey } from "../../../scripts/data/convex/admin-key";
-import { Missing } from "../../../scripts/systems/credentials";
+import { convexAccess, convexAddress } from "../../../scripts/systems/convex/access";
+import { adminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
+import { computeAdminKey, openAdminKey } from "../../../scripts/systems/convex/admin-key";
+import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
 
@@ -17,32 +17,32 @@ const secret = createHash("sha256").update("the instance's secret").digest();
 const instance = production.dataPlane.convexInstance;
 
 test("production's addresses are those of the tailnet, the lab's are published on this machine", () => {
-  expect(convexAddress(doorTo(production), "nomad")).toBe("http://100.64.0.11:3210");
+  expect(convexAddress(connect(production), "nomad")).toBe("http://100.64.0.11:3210");
   expect(
-    convexAddress(doorTo({ ...production, dataPlane: { ...production.dataPlane, node: "server-2" } }), "nomad"),
+    convexAddress(connect({ ...production, dataPlane: { ...production.dataPlane, node: "server-2" } }), "nomad"),
   ).toBe("http://100.64.0.12:3210");
-  expect(convexAddress(doorTo(production), "legacy")).toBe("http://100.64.0.31:3210");
-  expect(convexAddress(doorTo(lab), "nomad")).toBe("http://127.0.0.1:13310");
-  expect(convexAddress(doorTo(lab), "legacy")).toBe("http://127.0.0.1:13311");
-  expect(convexAddress(doorTo({ ...lab, dataPlane: { ...lab.dataPlane, node: "server-2" } }), "nomad")).toBe(
+  expect(convexAddress(connect(production), "legacy")).toBe("http://100.64.0.31:3210");
+  expect(convexAddress(connect(lab), "nomad")).toBe("http://127.0.0.1:13310");
+  expect(convexAddress(connect(lab), "legacy")).toBe("http://127.0.0.1:13311");
+  expect(convexAddress(connect({ ...lab, dataPlane: { ...lab.dataPlane, node: "server-2" } }), "nomad")).toBe(
     "http://127.0.0.1:23310",
   );
 });
 
 test("a port that the lab does not publish is named, with what to do", () => {
   const without: Environment = { ...lab, lab: { ...lab.lab!, published: [] } };
-  expect(() => convexAddress(doorTo(without), "legacy")).toThrow(/ 3210 .* legacy.*lab\.published/);
+  expect(() => convexAddress(connect(without), "legacy")).toThrow(/ 3210 .* legacy.*lab\.published/);
 });
 
 test("legacy's key is the variable's; its instance is the one that the key names", async () => {
   const key = computeAdminKey("legacy-instance", secret);
-  const access = convexAccess(doorTo(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
+  const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
   expect(await access.adminKey()).toBe(key);
   expect(await access.instanceName()).toBe("legacy-instance");
 });
 
 test("a variable that is no key is refused without being repeated", async () => {
-  const access = convexAccess(doorTo(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
+  const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
   await expect(access.adminKey()).rejects.toMatchObject({
     id: "no-admin-key",
     data: { variable: "LEGACY_CONVEX_ADMIN_KEY" },
@@ -55,7 +55,7 @@ test("with neither variable nor command, both ways are named", async () => {
     ...production,
     legacy: { ...production.legacy, commands: { ...production.legacy.commands, convexAdminKey: undefined } },
   };
-  const access = convexAccess(doorTo(env, {}), "legacy");
+  const access = convexAccess(connect(env, {}), "legacy");
   await expect(access.adminKey()).rejects.toThrow(/LEGACY_CONVEX_ADMIN_KEY .*legacy\.commands\.convexAdminKey/);
 });
 
@@ -94,7 +94,7 @@ describe("Vault", () => {
 
   const store = (token: string | undefined = TOKEN) =>
     adminKeyStore(
-      doorTo(
+      connect(
         {
           ...production,
           vault: { ...production.vault, operatorAddress: `http://127.0.0.1:${(server.address() as AddressInfo).port}` },
@@ -140,7 +140,7 @@ describe("Vault", () => {
 
   test("no secret, no token, no right to write, a change meanwhile: each says what to do", async () => {
     await expect(store().read()).rejects.toThrow(problem("no-secret", { path: "gvfx/data/convex" }));
-    expect(() => store("")).toThrow(Missing);
+    expect(() => store("")).toThrow(MissingCredential);
     place(computeAdminKey(instance, secret));
     const opened = store();
     secrets.set("data/convex-admin", "denied");

@@ -6,7 +6,7 @@ import {
   instanceOfAdminKey,
   openAdminKey,
   parseInstanceSecret,
-} from "../../../scripts/data/convex/admin-key";
+} from "../../../scripts/systems/convex/admin-key";
 
 const secret = createHash("sha256").update("a secret").digest();
 const bytes = (length: number) =>

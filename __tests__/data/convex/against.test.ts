@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { validateAgainst } from "../../../scripts/data/convex/against";
-import type { Fields } from "../../../scripts/data/convex/values";
+import type { Fields } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./convex-fake";
 import { memorySnapshot } from "./memory-snapshot";
 

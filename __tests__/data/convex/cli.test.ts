@@ -10,8 +10,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { convexCli } from "../../../scripts/data/convex/cli";
-import type { ConvexAccess } from "../../../scripts/data/convex/convex-access";
+import { convexCli } from "../../../scripts/systems/convex/cli";
+import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 
 const KEY = "legacy|01secretkey";
 const access: ConvexAccess = {

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { convexCommands } from "../../../scripts/data/convex/command";
-import { computeAdminKey } from "../../../scripts/data/convex/admin-key";
-import { parseExported, type Fields } from "../../../scripts/data/convex/values";
+import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
+import { parseExported, type Fields } from "../../../scripts/systems/convex/values";
 import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { silentProgress } from "../../../scripts/command/progress";
@@ -50,7 +50,7 @@ async function data(
     keys,
     progress: silentProgress,
     write: (text) => void written.push(text),
-    complain: (text) => void complaints.push(text),
+    logError: (text) => void complaints.push(text),
   }))
     group.addCommand(command);
   await parsed(new Command().addCommand(group), ["data", ...args], (text) => void complaints.push(text));

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { conformity, type Conformity } from "../../../scripts/data/convex/conformance";
-import { ConvexInstance } from "../../../scripts/data/convex/instance";
+import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { problem } from "../../command/problem";
 import { DoubleProcess, HAS_BUN } from "./double-process";
 

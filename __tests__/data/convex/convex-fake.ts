@@ -3,10 +3,10 @@ import { createHash, randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { convexToJson, jsonToConvex, type Value } from "convex/values";
-import { computeAdminKey } from "../../../scripts/data/convex/admin-key";
-import type { ConvexAccess } from "../../../scripts/data/convex/convex-access";
-import { ConvexInstance } from "../../../scripts/data/convex/instance";
-import type { Fields } from "../../../scripts/data/convex/values";
+import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
+import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import type { Fields } from "../../../scripts/systems/convex/values";
 import { Duration } from "../../../contracts/units";
 
 export const INSTANCE = "fake";

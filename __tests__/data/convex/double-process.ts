@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { computeAdminKey } from "../../../scripts/data/convex/admin-key";
-import type { ConvexAccess } from "../../../scripts/data/convex/convex-access";
-import type { Side } from "../../../scripts/worker/sources";
+import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
+import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import type { Side } from "../../../scripts/systems/sides";
 
 /** Program that runs TypeScript on SQLite: GVFX_BUN, or bun on PATH. */
 export const BUN = process.env.GVFX_BUN ?? "bun";

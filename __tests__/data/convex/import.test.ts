@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
-import { importSnapshot, type ImportOptions } from "../../../scripts/data/convex/import";
+import { importSnapshot, type ImportOptions } from "../../../scripts/systems/convex/import";
 import { problem } from "../../command/problem";
 import { ConvexFake } from "./convex-fake";
 

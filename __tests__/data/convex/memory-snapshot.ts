@@ -1,7 +1,7 @@
 /** A snapshot in memory: what a backend's rows look like in an export. */
 import { toText } from "../../../lab/doubles/convex/values/text";
 import type { Snapshot, SnapshotReport } from "../../../scripts/data/snapshot/types";
-import type { Fields } from "../../../scripts/data/convex/values";
+import type { Fields } from "../../../scripts/systems/convex/values";
 
 export function memorySnapshot(
   tables: Readonly<Record<string, readonly Fields[]>>,

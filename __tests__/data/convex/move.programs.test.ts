@@ -7,10 +7,10 @@ import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
 import { diffAgainst, validateAgainst } from "../../../scripts/data/convex/against";
 import { convexCommands } from "../../../scripts/data/convex/command";
-import { convexCli } from "../../../scripts/data/convex/cli";
+import { convexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../scripts/data/convex/export";
-import { importByCli, importSnapshot } from "../../../scripts/data/convex/import";
-import { ConvexInstance } from "../../../scripts/data/convex/instance";
+import { importByCli, importSnapshot } from "../../../scripts/systems/convex/import";
+import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { closeRunningRuns } from "../../../scripts/data/convex/runs";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
@@ -72,7 +72,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
       access: () => legacy.access("legacy"),
       progress: silentProgress,
       write: (text) => void written.push(text),
-      complain: (text) => void complained.push(text),
+      logError: (text) => void complained.push(text),
     }).find((it) => it.name() === "export")!;
     const out = file("said.zip");
     await parsed(command, ["--from", "legacy", "--out", out], (text) => void complained.push(text));

@@ -2,7 +2,7 @@ import { isArrayBuffer } from "node:util/types";
 import fc from "../../properties";
 import { toText } from "../../../lab/doubles/convex/values/text";
 import { convexToJson, jsonToConvex } from "convex/values";
-import { differingFields, parseExported, sameValue } from "../../../scripts/data/convex/values";
+import { differingFields, parseExported, sameValue } from "../../../scripts/systems/convex/values";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(

@@ -1,10 +1,10 @@
 /** The claim that each restore command leaves. Consul's key is a double; the claims on it are real. */
-import { claimIfSeen } from "../../../scripts/procedure/claimed";
+import { claimOrConfirm } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
-jest.mock("../../../scripts/procedure/claimed");
+jest.mock("../../../scripts/procedure/open-claims");
 
 const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "production"];
 const UNDO = ["--undo", "--confirm", "production"];
@@ -16,7 +16,7 @@ const restore = async (...args: string[]) => (await nodes.gvfx("restore", ...arg
 
 async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
   kv = new MemoryKv();
-  jest.mocked(claimIfSeen).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
+  jest.mocked(claimOrConfirm).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
   nodes = twoNodes(...args);
   nodes.put("gvfx-postgres/old");
   nodes.put("gvfx-objectstore/old");
@@ -51,7 +51,7 @@ test.each([
     throw new Error("Nomad is down");
   });
   expect([await restore(...args), stored()]).toEqual([2, []]);
-  await (await claimsIn(kv).take("restore", "restore")).rest();
+  await (await claimsIn(kv).take("restore", "restore")).suspend();
   const earlier = stored();
   expect([await restore(...args), stored()]).toEqual([2, earlier]);
 });
@@ -67,9 +67,9 @@ test("after a restore to another node, the data plane can be deployed, and the a
 
 test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
   await setUp();
-  const actual = jest.requireActual<{ claimIfSeen: typeof claimIfSeen }>("../../../scripts/procedure/claimed");
+  const actual = jest.requireActual<{ claimIfSeen: typeof claimOrConfirm }>("../../../scripts/procedure/open-claims");
   jest
-    .mocked(claimIfSeen)
+    .mocked(claimOrConfirm)
     .mockImplementation((task, ...claim) => actual.claimIfSeen({ ...task, ask: undefined }, ...claim));
   expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
 });

@@ -135,7 +135,7 @@ const root = (node: string): string => join(folder, node);
       now: () => new Date(Date.now() + commands * 2_000),
       write: (text) => void said.push(text),
       // There is no Consul here, which would know what else is under way.
-      complain: (text) => void (text.startsWith("the claims cannot be read") || complained.push(text)),
+      logError: (text) => void (text.startsWith("the claims cannot be read") || complained.push(text)),
     }))
       program.addCommand(command);
     await parsed(program, args, (text) => void complained.push(text));

@@ -135,7 +135,7 @@ export function twoNodes(onStop: (job: string) => void = () => undefined, pinned
         reports: join(folder, "reports"),
         now: () => new Date(moment),
         write: (text) => void said.push(text),
-        complain: (text) => void complained.push(text),
+        logError: (text) => void complained.push(text),
       }))
         program.addCommand(command);
       await parsed(program, args, (text) => void complained.push(text));

@@ -26,7 +26,7 @@ async function run(...args: readonly string[]): Promise<{ code: unknown; out: st
   for (const command of snapshotCommands(noEnvironment, {
     variables: {},
     write: (text) => void out.push(text),
-    complain: (text) => void err.push(text),
+    logError: (text) => void err.push(text),
     progress: silentProgress,
   }))
     program.addCommand(command.exitOverride());

@@ -1,8 +1,8 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { diffCommand, type DiffSurroundings } from "../../../scripts/deploy/diff/command";
-import { savedPlan } from "../../../scripts/systems/terraform/stack";
+import { diffCommand, type DiffDependencies } from "../../../scripts/deploy/diff/command";
+import { savePlan } from "../../../scripts/systems/terraform/stack";
 import { RunFailed } from "../../../scripts/systems/run";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -51,7 +51,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 async function gvfxDiff(
   args: readonly string[],
   plans: Readonly<Record<string, unknown>> = {},
-  surroundings: DiffSurroundings = {},
+  io: DiffDependencies = {},
 ): Promise<{
   readonly written: string;
   readonly complained: string;
@@ -69,7 +69,7 @@ async function gvfxDiff(
     write: (text) => written.push(text),
     synthesize: async () => made as never,
     planner,
-    ...surroundings,
+    ...io,
   });
   await parsed(command, args, (text) => void complained.push(text));
   const status = process.exitCode;
@@ -297,15 +297,15 @@ describe("the plan's file", () => {
       ran.push(args[0]);
       return { status: args[0] === "plan" ? status : 0, output: '{"a":1}' };
     };
-    expect(await savedPlan(terraform(2), file)).toEqual({ a: 1 });
-    expect(await savedPlan(terraform(0), file)).toBeUndefined();
+    expect(await savePlan(terraform(2), file)).toEqual({ a: 1 });
+    expect(await savePlan(terraform(0), file)).toBeUndefined();
     expect(modes).toEqual([0o600, 0o600, 0o600]);
     expect(ran).toEqual(["plan", "show", "plan"]);
   });
 
   test("is kept where --save says, and nowhere else", async () => {
     const planner = () => async (_stack: string, file: string) => {
-      await savedPlan(async () => ({ status: 0, output: "" }), file);
+      await savePlan(async () => ({ status: 0, output: "" }), file);
       return undefined;
     };
     await gvfxDiff(["app", "--save", join(folder, "kept")], {}, { planner });

@@ -1,6 +1,6 @@
 /** Any host of HCP Terraform or Terraform Enterprise, by its name alone, and the variable that has Terraform's token for it. */
 import { backendSchema } from "../../../environments/schema/operations";
-import { hostTokenVariable, terraformToken } from "../../../scripts/deploy/hcp/token";
+import { hostTokenVariable, terraformToken } from "../../../scripts/systems/terraform/token";
 
 const problemOf = (hostname: string) =>
   backendSchema.safeParse({ kind: "hcp", hostname, organization: "example-org", project: "p", workspacePrefix: "gvfx" })

@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
-import { mustNotBeginEmpty } from "../../../scripts/deploy/hcp/former-states";
+import { requireExistingState } from "../../../scripts/systems/terraform/former-states";
 import { parsed } from "../../command/parsed";
 import { problem } from "../../command/problem";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -84,14 +84,14 @@ test("each state goes to its workspace as it is, and the old files are named for
   keep("app", state({ lineage: "of-app" }));
   writeFileSync(join(STATES, "app.tfstate.backup"), state());
   const files = ["foundation", "app"].map((stack) => join(STATES, `${stack}.tfstate`));
-  expect(() => mustNotBeginEmpty(env)).toThrow(problem("former-states", { files }));
+  expect(() => requireExistingState(env)).toThrow(problem("former-states", { files }));
   await moves("");
   expect([double.states.current("gvfx-foundation"), double.states.current("gvfx-app")]).toEqual([
     state(),
     state({ lineage: "of-app" }),
   ]);
   expect(double.organization.workspaces.map(({ attributes }) => attributes.locked)).toEqual([false, false]);
-  expect(() => mustNotBeginEmpty(env)).not.toThrow();
+  expect(() => requireExistingState(env)).not.toThrow();
   await moves("moved already");
 });
 
@@ -155,17 +155,17 @@ test.each([
 
 test("former states are found where Terraform remembers them, and where it is told", async () => {
   keep("app", state(), "of-old");
-  expect(() => mustNotBeginEmpty(env)).not.toThrow();
+  expect(() => requireExistingState(env)).not.toThrow();
   const initialized = join("cdktf.out", "stacks", "app", ".terraform");
   mkdirSync(initialized, { recursive: true });
   writeFileSync(
     join(initialized, "terraform.tfstate"),
     JSON.stringify({ version: 3, backend: { type: "local", config: { path: "../../../of-old/app.tfstate" } } }),
   );
-  expect(() => mustNotBeginEmpty(env, "app")).toThrow(
+  expect(() => requireExistingState(env, "app")).toThrow(
     problem("former-states", { files: [join("of-old", "app.tfstate")] }),
   );
-  expect(() => mustNotBeginEmpty(env, "foundation")).not.toThrow();
+  expect(() => requireExistingState(env, "foundation")).not.toThrow();
   rmSync(initialized, { recursive: true });
   await moves("from a folder", ["--from", "of-old"]);
   expect(readFileSync(join("of-old", "app.tfstate.moved"), "utf8")).toBe(state());
@@ -173,7 +173,7 @@ test("former states are found where Terraform remembers them, and where it is to
 
 test("what was destroyed, and environments with files, are no former states", () => {
   keep("app", state({ resources: [], outputs: {} }));
-  expect(() => mustNotBeginEmpty(env)).not.toThrow();
+  expect(() => requireExistingState(env)).not.toThrow();
   keep("app");
-  expect(() => mustNotBeginEmpty({ ...env, backend: { kind: "local", folder: STATES } })).not.toThrow();
+  expect(() => requireExistingState({ ...env, backend: { kind: "local", folder: STATES } })).not.toThrow();
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
-import { imagesCommand, type ImagesSurroundings } from "../../../scripts/deploy/images/command";
+import { imagesCommand, type ImagesDependencies } from "../../../scripts/deploy/images/command";
 import { homeOf } from "../../../scripts/deploy/images/reference";
 import { revisionTag } from "../../../scripts/deploy/images/revision";
 import { parsed } from "../../command/parsed";
@@ -93,13 +93,13 @@ const lock = (): ImageLock => JSON.parse(readFileSync(lockFile, "utf8")) as Imag
 
 async function images(
   args: readonly string[],
-  { env = environment, ...surroundings }: ImagesSurroundings & { readonly env?: Environment } = {},
+  { env = environment, ...io }: ImagesDependencies & { readonly env?: Environment } = {},
 ): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
   const command = imagesCommand(() => ({ ...env, images: { ...env.images, lockFile } }), {
     variables: {},
     write: (text) => written.push(text),
-    complain: (text) => complained.push(text),
+    logError: (text) => complained.push(text),
     engine: world.engine,
     registry: world.registry,
     build: async (of) => {
@@ -108,7 +108,7 @@ async function images(
     },
     tagOf: () => COMMIT,
     wait: async (ms) => void world.pauses.push(ms),
-    ...surroundings,
+    ...io,
   });
   await parsed(command, args, (text) => void complained.push(text));
   const status = process.exitCode;

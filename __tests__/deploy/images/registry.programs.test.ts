@@ -56,7 +56,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     await imagesCommand(() => env, {
       variables: {},
       write: (text) => lines.push(text),
-      complain: (text) => lines.push(text),
+      logError: (text) => lines.push(text),
       build,
       tagOf: () => tag,
     }).parseAsync([...args, "--source", ".", "--only", "backend"], { from: "user" });

@@ -29,8 +29,8 @@ afterEach(() => {
 /** On a machine without programs and credentials. */
 const preview = async (of: () => Environment): Promise<string> => {
   let complained = "";
-  const surroundings = { variables: { PATH: folder }, write: (text: string) => void (written += text), look: {} };
-  await parsed(previewCommand(of, surroundings), [], (text) => void (complained += text));
+  const io = { variables: { PATH: folder }, write: (text: string) => void (written += text), look: {} };
+  await parsed(previewCommand(of, io), [], (text) => void (complained += text));
   return complained;
 };
 

@@ -4,7 +4,7 @@ import { tailnetPolicy, hasTailnet } from "../../../constructs/tailnet/policy";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { stackModels } from "../../../scripts/deploy/preview/model/stacks";
-import type { SynthesizedStack } from "../../../scripts/deploy/preview/synthesized";
+import type { SynthesizedStack } from "../../../scripts/systems/terraform/manifest";
 import { STACK_IDS } from "../../../synth";
 import { LONG_NAMES, modelOf } from "./platform";
 

@@ -8,7 +8,7 @@ import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
 import lockFile from "../../../images.lock.json";
 import { platformModel, type PlatformModel } from "../../../scripts/deploy/preview/model";
-import { readSynthesized } from "../../../scripts/deploy/preview/synthesized";
+import { readSynthesized } from "../../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../../synth";
 
 export function modelOf(input: EnvironmentInput): PlatformModel {

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lab as labInput } from "../../../environments/lab";
 import { parseEnvironment } from "../../../environments/parse";
-import { deadAllocations } from "../../../scripts/deploy/why/dead";
-import { failedDeployment, jobsThatFailed } from "../../../scripts/deploy/why/explain";
+import { deadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
+import { failedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";
 import { whyCommand } from "../../../scripts/deploy/why/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -179,11 +179,11 @@ test("a token that may not read is an error, not an empty answer", async () => {
 
 test("the jobs that Terraform could not bring to health are read from what it said", () => {
   expect(
-    jobsThatFailed(
+    parseFailedJobs(
       "Error: ...\n\n  with nomad_job.gvfx-api,\n  on cdk.tf.json line 1\n  with nomad_job.gvfx-worker,\n  with nomad_job.gvfx-api,\n",
     ),
   ).toEqual(["gvfx-api", "gvfx-worker"]);
-  expect(jobsThatFailed("  with consul_keys.switches,\n")).toEqual([]);
+  expect(parseFailedJobs("  with consul_keys.switches,\n")).toEqual([]);
 });
 
 test("gvfx why exits with 1 when a deployment failed, and says where to get a token when there is none", async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import { acceptancePage, textAcceptance, writeAcceptance } from "../../../scripts/health/acceptance/report";
 import { verdictOf, type AcceptanceResult, type Checked } from "../../../scripts/health/acceptance/result";
-import { fail, inconclusive, pass, type Outcome } from "../../../scripts/health/doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
 import { environment as env } from "../../jobs/worked-example";
 
 let parent: string;
@@ -18,7 +18,7 @@ async function smoke(outcomes: readonly Outcome[], ...args: string[]) {
   const commands = acceptanceCommands(() => env, {
     variables: {},
     write: (text) => out.push(text),
-    complain: (text) => out.push(text),
+    logError: (text) => out.push(text),
     smoke: (_env, side) => {
       sides.push(side);
       return Promise.resolve(

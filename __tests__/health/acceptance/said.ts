@@ -3,23 +3,23 @@ import type { Command } from "commander";
 import { parsed } from "../../command/parsed";
 import type { Said } from "../../command/transcript";
 import type { Environment } from "../../../environments/schema";
-import type { AcceptanceSurroundings } from "../../../scripts/health/acceptance/perform";
+import type { AcceptanceDependencies } from "../../../scripts/health/acceptance/perform";
 import { environment } from "../../jobs/worked-example";
 
-export async function saidBy<Given extends AcceptanceSurroundings>(
-  commands: (env: () => Environment, surroundings?: Given) => Command[],
+export async function saidBy<Given extends AcceptanceDependencies>(
+  commands: (env: () => Environment, io?: Given) => Command[],
   [name, ...args]: readonly [string, ...string[]],
-  surroundings: NoInfer<Given>,
+  io: NoInfer<Given>,
   env: Environment = environment,
 ): Promise<Said> {
   const [written, complained]: [string[], string[]] = [[], []];
   const command = commands(() => env, {
     variables: {},
     write: (text) => void written.push(text),
-    complain: (text) => void complained.push(text),
+    logError: (text) => void complained.push(text),
     save: () => "report.html",
     now: () => new Date("2026-01-01T12:00:00.000Z"),
-    ...surroundings,
+    ...io,
   }).find((it) => it.name() === name)!;
   process.exitCode = undefined;
   try {

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { allChecks, doctorCommand, type DoctorSurroundings } from "../../../scripts/health/doctor/command";
-import type { Verdict } from "../../../scripts/health/doctor/check";
+import { allChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
+import type { Verdict } from "../../../scripts/command/outcome";
 import { expectTranscript } from "../../command/transcript";
 import { pinned } from "../../jobs/worked-example";
 import { makeCertificates } from "./doubles/certificates";
@@ -121,7 +121,7 @@ const notLoggedIn = (state: FakeNodeState): void => {
 
 async function run(
   args: string[] = [],
-  { variables, ...surroundings }: DoctorSurroundings = {},
+  { variables, ...io }: DoctorDependencies = {},
 ): Promise<{ text: string; status: number | undefined }> {
   let text = "";
   const before = process.exitCode;
@@ -133,7 +133,7 @@ async function run(
     apis,
     write: (part) => (text += part),
     terminal: false,
-    ...surroundings,
+    ...io,
   }).parseAsync(args, { from: "user" });
   const status = process.exitCode as number | undefined;
   process.exitCode = before;
@@ -157,8 +157,8 @@ interface JsonReport {
   notChecked: { title: string; why: string; how: string }[];
 }
 
-async function json(surroundings: DoctorSurroundings = {}): Promise<JsonReport & { status: number | undefined }> {
-  const { text, status } = await run(["--json"], surroundings);
+async function json(io: DoctorDependencies = {}): Promise<JsonReport & { status: number | undefined }> {
+  const { text, status } = await run(["--json"], io);
   return { ...(JSON.parse(text) as JsonReport), status };
 }
 

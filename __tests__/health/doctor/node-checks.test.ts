@@ -22,7 +22,7 @@ import {
   programsOutcome,
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
-import type { Outcome } from "../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../scripts/command/outcome";
 import { disk, dataNode, env, facts, goodFacts, otherNode, withFile } from "./doubles/facts";
 
 const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;

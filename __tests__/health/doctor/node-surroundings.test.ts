@@ -10,7 +10,7 @@ import {
 import { ownershipOutcome } from "../../../scripts/health/doctor/checks/node-ownership";
 import { legacyOutcome, portsOutcome, portUses } from "../../../scripts/health/doctor/checks/node-ports";
 import { nodeChecks, sshTrouble } from "../../../scripts/health/doctor/checks/nodes";
-import type { Outcome } from "../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../scripts/command/outcome";
 import type { Listener, ReachState } from "../../../scripts/health/doctor/probe/facts";
 import { UNREAL_NAME } from "../../../scripts/health/doctor/probe/plan";
 import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } from "./doubles/facts";

@@ -1,8 +1,8 @@
 /** What happened in a night, from what Nomad still knows of it in the morning. */
-import { happenings } from "../../../scripts/health/history/happenings";
+import { listEvents } from "../../../scripts/health/history/events";
 import { historyText } from "../../../scripts/health/history/text";
 import { environment } from "../../jobs/worked-example";
-import type { NomadPast, PastAllocation } from "../../../scripts/systems/nomad/past";
+import type { NomadHistory, PastAllocation } from "../../../scripts/systems/nomad/history";
 
 const NIGHT = Date.UTC(2026, 0, 10, 3);
 const at = (seconds: number): number => NIGHT + seconds * 1_000;
@@ -28,7 +28,7 @@ function copy(
     ...more,
   };
 }
-const QUIET: NomadPast = {
+const QUIET: NomadHistory = {
   nodes: [
     { name: "server-1", events: [] },
     { name: "server-2", events: [] },
@@ -36,7 +36,7 @@ const QUIET: NomadPast = {
   allocations: [copy("gvfx-api", "server-1", -90_000), copy("gvfx-api", "server-2", -90_000)],
   deployments: [],
 };
-const seen = (past: Partial<NomadPast>) => happenings({ ...QUIET, ...past }, EVENING, MORNING);
+const seen = (past: Partial<NomadHistory>) => listEvents({ ...QUIET, ...past }, EVENING, MORNING);
 
 test("a quiet night has nothing to tell", () => {
   expect(seen({})).toEqual([]);

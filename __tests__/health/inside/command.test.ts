@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Command } from "commander";
-import { insideCommands, whileConnected, type InsideSurroundings } from "../../../scripts/health/inside/command";
+import { insideCommands, whileConnected, type InsideDependencies } from "../../../scripts/health/inside/command";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -23,7 +23,7 @@ const allocations = async () => [allocation("aaaa", "server-1"), allocation("bbb
 
 afterEach(() => void (process.exitCode = undefined));
 
-async function run(args: readonly string[], more: InsideSurroundings = {}): Promise<string[]> {
+async function run(args: readonly string[], more: InsideDependencies = {}): Promise<string[]> {
   const lines: string[] = [];
   const program = new Command();
   for (const command of insideCommands(() => environment, {

@@ -2,14 +2,14 @@
 import { Duration } from "../../../contracts/units";
 import { statusCommand } from "../../../scripts/health/status/command";
 import { platformSources } from "../../../scripts/health/status/sources";
-import { Missing } from "../../../scripts/systems/credentials";
-import { doorTo, helpOf } from "../../../scripts/systems/doors";
+import { MissingCredential } from "../../../scripts/systems/credentials";
+import { connect, commandHints } from "../../../scripts/systems/connect";
 import { lookAtPlatform, seen } from "../../../scripts/health/status/look";
 import type { Age, End, JobSeen, PlatformSeen } from "../../../scripts/health/status/report";
 import { assembled, type PlatformStatus } from "../../../scripts/health/status/status";
 import { leaseCommands } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
-import type { LeaseSeen } from "../../../scripts/worker/look";
+import type { LeaseSeen } from "../../../scripts/worker/read-lease";
 import { readClaims } from "../../../scripts/health/status/claims";
 import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
 import { Operator } from "../../worker/operator";
@@ -18,7 +18,7 @@ import { expectTranscript, type Said } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 
 const NOW = new Date("2026-12-22T03:00:00Z");
-const help = helpOf(environment);
+const help = commandHints(environment);
 const before = (duration: Duration): Date => new Date(NOW.getTime() - duration.milliseconds);
 
 const leaseWith = (change: Partial<LeaseSeen>): PlatformSeen["lease"] => ({
@@ -136,15 +136,15 @@ test("planted: a credential that is missing is no problem of the platform, and n
 });
 
 test("without any credential the door still asks what needs none, and names the variables for the rest", async () => {
-  const door = platformSources(doorTo(environment, {}, () => ""));
-  expect(() => door.nomad()).toThrow(/^NOMAD_TOKEN /);
-  expect(() => door.lease()).toThrow(Missing);
-  expect(door.consul().map(({ address }) => address)).toEqual([
+  const connection = platformSources(connect(environment, {}, () => ""));
+  expect(() => connection.nomad()).toThrow(/^NOMAD_TOKEN /);
+  expect(() => connection.lease()).toThrow(MissingCredential);
+  expect(connection.consul().map(({ address }) => address)).toEqual([
     "https://100.64.0.21:8501",
     "https://100.64.0.22:8501",
     "https://100.64.0.23:8501",
   ]);
-  const unasked = await seen(async () => door.nomad());
+  const unasked = await seen(async () => connection.nomad());
   expect(unasked).toMatchObject({ unasked: true });
 });
 
@@ -152,14 +152,14 @@ test("what does not answer is part of the answer", async () => {
   const gone = (): never => {
     throw new Error("connection refused");
   };
-  const door = {
-    ...platformSources(doorTo(environment, {}, () => "")),
+  const connection = {
+    ...platformSources(connect(environment, {}, () => "")),
     nomad: gone,
     consul: gone,
     vault: gone,
     lease: gone,
   };
-  expect(await lookAtPlatform({ ...door, gateways: [] })).toMatchObject({
+  expect(await lookAtPlatform({ ...connection, gateways: [] })).toMatchObject({
     nomad: { error: "connection refused" },
     consul: { error: "connection refused" },
     vault: { error: "connection refused" },
@@ -227,14 +227,14 @@ describe("the command", () => {
   test("reads claims from a Consul double: half-done or unreadable ones are never healthy", async () => {
     const operator = await new Operator().start();
     const read = async (variables = operator.variables) =>
-      status({}, await readClaims(doorTo(operator.env, variables, () => "ca")));
+      status({}, await readClaims(connect(operator.env, variables, () => "ca")));
     try {
       expect((await run(await read())).status).toBe(0);
       expect((await run(await read({}))).status).toBe(3);
       operator.consul.put(KEY, "{");
       expect((await run(await read())).status).toBe(1);
       const kv = new MemoryKv();
-      await (await claimsIn(kv).take("restore", "restore")).rest();
+      await (await claimsIn(kv).take("restore", "restore")).suspend();
       operator.consul.put(KEY, kv.value!);
       const { written, status: code } = await run(await read(), "--json");
       expect(code).toBe(1);
@@ -268,7 +268,7 @@ describe("the command", () => {
     const deployment = { job: "gvfx-api", version: 3, status: "successful", why: "", at };
     const past = async () => ({ nodes: [], allocations: [], deployments: [deployment] });
     const alert = { at: at + 1_000, until: at + 31_000, who: "witness", what: "alert", then: "NodeAway" } as const;
-    const told = async () => ({ happenings: [alert], missing: ["guardian's ledger: no answer"] });
+    const told = async () => ({ events: [alert], missing: ["guardian's ledger: no answer"] });
     const command = statusCommand(() => environment, { write: (text) => void lines.push(text), past, told });
     await parsed(command, ["--since", "6h"], (text) => void lines.push(text));
     expect(process.exitCode).toBe(0);

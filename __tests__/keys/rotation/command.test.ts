@@ -23,10 +23,10 @@ beforeEach(() => {
 
 async function rotate(...args: readonly string[]): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
-  const complain = (line: string): void => void complained.push(line);
+  const logError = (line: string): void => void complained.push(line);
   const command = rotateCommand(() => environment, {
     variables: withConsul(),
-    complain,
+    logError,
     write: (text) => void written.push(text),
     deployer: () => deployer,
     file: () => file,
@@ -34,7 +34,7 @@ async function rotate(...args: readonly string[]): Promise<Said> {
     legacyHolds: async () => legacyHolds,
     authorityIsStale: async () => authorityIsStale,
   });
-  await parsed(command.exitOverride().configureOutput({ writeErr: () => undefined }), args, complain);
+  await parsed(command.exitOverride().configureOutput({ writeErr: () => undefined }), args, logError);
   const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
   process.exitCode = undefined;
   expect(said.written + said.complained).not.toMatch(/secret-\d/);

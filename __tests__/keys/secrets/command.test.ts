@@ -2,8 +2,8 @@
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
 import { SECRETS } from "../../../contracts/secrets";
-import { openAdminKey, parseInstanceSecret } from "../../../scripts/data/convex/admin-key";
-import { secretsCommand, type SecretsSurroundings } from "../../../scripts/keys/secrets/command";
+import { openAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
+import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
 
@@ -12,22 +12,22 @@ beforeEach(() => {
   vault = new KeyValueDouble();
 });
 
-async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroundings = {}): Promise<Said> {
+async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
-  const complain = (text: string) => void complained.push(text);
+  const logError = (text: string) => void complained.push(text);
   process.exitCode = undefined;
   try {
     await parsed(
       secretsCommand(() => environment, {
         variables: {},
         write: (text) => written.push(text),
-        complain,
+        logError,
         vault: () => vault,
         prompt: undefined,
-        ...surroundings,
+        ...io,
       }),
       [...args],
-      complain,
+      logError,
     );
     const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
     // No command ever shows a value.
@@ -39,8 +39,8 @@ async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroun
 }
 
 /** Runs it, and holds what it says to its transcript. @returns its exit status */
-async function scene(title: string, args: readonly string[], surroundings?: SecretsSurroundings): Promise<unknown> {
-  const said = await gvfxSecrets(args, surroundings);
+async function scene(title: string, args: readonly string[], io?: SecretsDependencies): Promise<unknown> {
+  const said = await gvfxSecrets(args, io);
   expectTranscript(`secrets ${args[0]}`, args.slice(1), said, [], title);
   return said.status;
 }
@@ -161,8 +161,7 @@ test("init takes the app's secrets, and those that only a person has, from legac
 });
 
 describe("put", () => {
-  const put = (args: readonly string[], surroundings: SecretsSurroundings = {}) =>
-    gvfxSecrets(["put", ...args], surroundings);
+  const put = (args: readonly string[], io: SecretsDependencies = {}) => gvfxSecrets(["put", ...args], io);
 
   test("asks, unseen", async () => {
     expect((await put(["ALERT_TOKEN"], { prompt: async () => "typed-unseen" })).status).toBe(0);

@@ -26,7 +26,7 @@ async function init(content: string | Buffer, scene?: string) {
     secretsCommand(() => environment, {
       variables: {},
       write: () => written.push("‹as gvfx secrets check›"),
-      complain: (text) => complained.push(text),
+      logError: (text) => complained.push(text),
       vault: () => vault,
       prompt: undefined,
     }),

@@ -3,8 +3,8 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/transcript";
 import { SECRETS } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";
-import { openAdminKey, parseInstanceSecret } from "../../../scripts/data/convex/admin-key";
-import { secretsCommand, type SecretsSurroundings } from "../../../scripts/keys/secrets/command";
+import { openAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
+import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { ROTATABLE, type Restarter, type RunningCopy } from "../../../scripts/keys/secrets/rotate";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
@@ -86,9 +86,9 @@ beforeEach(async () => {
   jobs.stopped.length = 0;
 });
 
-async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroundings = {}): Promise<Said> {
+async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
-  const complain = (text: string) => void complained.push(text);
+  const logError = (text: string) => void complained.push(text);
   process.exitCode = undefined;
   const before = vault.values();
   try {
@@ -96,14 +96,14 @@ async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroun
       secretsCommand(() => environment, {
         variables: withConsul(),
         write: (text) => written.push(text),
-        complain,
+        logError,
         vault: () => vault,
         restarter: () => jobs,
         prompt: undefined,
-        ...surroundings,
+        ...io,
       }),
       [...args],
-      complain,
+      logError,
     );
     const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
     for (const value of [...before, ...vault.values()]) expect(said.written + said.complained).not.toContain(value);
@@ -114,8 +114,8 @@ async function gvfxSecrets(args: readonly string[], surroundings: SecretsSurroun
 }
 
 /** Runs it, and holds what it says to its transcript. @returns its exit status */
-async function scene(title: string, args: readonly string[], surroundings?: SecretsSurroundings): Promise<unknown> {
-  const said = await gvfxSecrets(args, surroundings);
+async function scene(title: string, args: readonly string[], io?: SecretsDependencies): Promise<unknown> {
+  const said = await gvfxSecrets(args, io);
   expectTranscript(`secrets ${args[0]}`, args.slice(1), said, [WITHOUT_CONSUL], title);
   return said.status;
 }

@@ -1,5 +1,5 @@
 import { SECRETS } from "../../../contracts/secrets";
-import { UnexpectedAnswer } from "../../../scripts/systems/http";
+import { UnexpectedResponse } from "../../../scripts/systems/http";
 import type { VaultSecret } from "../../../scripts/systems/vault";
 import type { KeyValue } from "../../../scripts/keys/secrets/state";
 
@@ -12,7 +12,7 @@ export class KeyValueDouble implements KeyValue {
   racedAt: string | undefined;
 
   async readSecret(_mount: string, path: string): Promise<VaultSecret | undefined> {
-    if (this.unreadable.has(path)) throw new UnexpectedAnswer(403, `Vault's secret ${path}`);
+    if (this.unreadable.has(path)) throw new UnexpectedResponse(403, `Vault's secret ${path}`);
     return this.paths.get(path);
   }
 
@@ -24,7 +24,7 @@ export class KeyValueDouble implements KeyValue {
   ): Promise<void> {
     const version = before?.version ?? 0;
     if (this.racedAt === path || version !== (this.paths.get(path)?.version ?? 0))
-      throw new UnexpectedAnswer(400, `Writing Vault's secret ${path}`);
+      throw new UnexpectedResponse(400, `Writing Vault's secret ${path}`);
     this.paths.set(path, { fields: { ...before?.fields, ...fields }, version: version + 1 });
     this.writes.push(path);
   }

@@ -11,12 +11,12 @@ describe("the commands", () => {
   const complaints: string[] = [];
   const command = () => {
     const root = new Command("lab").exitOverride().configureOutput({ writeErr: () => undefined });
-    const surroundings = {
+    const io = {
       write: (text: string) => void lines.push(text),
       breaker: () => breaker(),
     };
-    registerBreak(root, () => env, surroundings);
-    registerHeal(root, () => env, surroundings);
+    registerBreak(root, () => env, io);
+    registerHeal(root, () => env, io);
     root.commands.forEach((sub) => sub.exitOverride().configureOutput({ writeErr: () => undefined }));
     return (...args: string[]) => parsed(root, args, (text) => void complaints.push(text));
   };

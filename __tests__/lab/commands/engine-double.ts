@@ -1,12 +1,12 @@
-import { Engine, type ContainerState, type EngineAnswer } from "../../../scripts/systems/docker";
+import { Engine, type ContainerState, type EngineResponse } from "../../../scripts/systems/docker";
 
-const ok = (output = ""): EngineAnswer => ({ status: 0, output, complaint: "" });
+const ok = (output = ""): EngineResponse => ({ status: 0, output, complaint: "" });
 
 /** A double of the engine: containers in memory, every call kept. */
 export class EngineDouble extends Engine {
   readonly calls: string[] = [];
   /** Answers of calls that begin so, instead of the double's own. */
-  readonly answers = new Map<string, EngineAnswer>();
+  readonly answers = new Map<string, EngineResponse>();
   private readonly containers = new Map<string, ContainerState>();
   private readonly inner = new Map<string, EngineDouble>();
 
@@ -48,7 +48,7 @@ export class EngineDouble extends Engine {
     return this;
   }
 
-  override async call(args: readonly string[]): Promise<EngineAnswer> {
+  override async call(args: readonly string[]): Promise<EngineResponse> {
     const line = args.join(" ");
     this.calls.push(line);
     for (const [start, answer] of this.answers) if (line.startsWith(start)) return answer;
@@ -75,7 +75,7 @@ export class EngineDouble extends Engine {
     return ok(name);
   }
 
-  private inspectAll(names: readonly string[]): EngineAnswer {
+  private inspectAll(names: readonly string[]): EngineResponse {
     const found = names.flatMap((name) => this.containers.get(name) ?? []);
     const output = JSON.stringify(
       found.map((it) => ({

@@ -7,7 +7,7 @@ import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import { registerLoad } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";
-import { share } from "../../../scripts/command/options";
+import { parseRatio } from "../../../scripts/command/options";
 import { isDue, startLoad } from "../../../scripts/lab/load/generator";
 import { LATE_MS, percentile, Tally, textResult, type Outcome } from "../../../scripts/lab/load/tally";
 
@@ -91,8 +91,8 @@ describe("counting", () => {
     const writes = Array.from({ length: 1_000 }, (_, n) => isDue(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
-    expect([share("30%"), share("0.3"), share("0")]).toEqual([0.3, 0.3, 0]);
-    for (const wrong of ["", "-1", "130%", "much"]) expect(() => share(wrong)).toThrow(InvalidArgumentError);
+    expect([parseRatio("30%"), parseRatio("0.3"), parseRatio("0")]).toEqual([0.3, 0.3, 0]);
+    for (const wrong of ["", "-1", "130%", "much"]) expect(() => parseRatio(wrong)).toThrow(InvalidArgumentError);
   });
 });
 

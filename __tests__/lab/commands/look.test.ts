@@ -11,7 +11,7 @@ import { execArguments, registerExec } from "../../../scripts/lab/exec";
 import { registerLogs, writeLogs } from "../../../scripts/lab/logs";
 import { registerOpen } from "../../../scripts/lab/open";
 import { labMachines } from "../../../scripts/systems/lab/machines";
-import { entrancesText, shellExports } from "../../../scripts/systems/lab/entrances";
+import { formatPublishedEndpoints, shellExports } from "../../../scripts/systems/lab/endpoints";
 import type { NomadAllocation, NomadClient } from "../../../scripts/systems/nomad/client";
 
 const env = loadEnvironment("lab");
@@ -248,11 +248,11 @@ describe("open", () => {
 
   test("shows no token until it is asked for them", async () => {
     await opens(access, []);
-    const hidden = entrancesText(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
+    const hidden = formatPublishedEndpoints(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
     expect(hidden).not.toMatch(/-secret/);
     expect(hidden).toMatch(/API +http:\/\/127\.0\.0\.1:18787 {2}http:\/\/127\.0\.0\.1:28787/);
     expect(hidden).toMatch(/Nomad +https:\/\/127\.0\.0\.1:14646\/ui /);
-    expect(entrancesText(env, lab, access, ca, { tokens: true, ssh: ["-i", "id"] })).toMatch(
+    expect(formatPublishedEndpoints(env, lab, access, ca, { tokens: true, ssh: ["-i", "id"] })).toMatch(
       /nomad-secret[^]*consul-secret[^]*it's-a-secret/,
     );
   });

@@ -10,7 +10,7 @@ import { jobStatus } from "../../../scripts/health/status/report";
 import { labStatus, type LabSeen } from "../../../scripts/lab/status/report";
 import { leaseCommands } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
-import type { LeaseSeen } from "../../../scripts/worker/look";
+import type { LeaseSeen } from "../../../scripts/worker/read-lease";
 
 const env = loadEnvironment("lab");
 

@@ -1,8 +1,8 @@
-import { doorTo } from "../../../scripts/systems/doors";
+import { connect } from "../../../scripts/systems/connect";
 import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
 import { leaseAccess, leaseCommands } from "../../../scripts/worker/lease-access";
-import type { Side } from "../../../scripts/worker/sources";
+import type { Side } from "../../../scripts/systems/sides";
 import { giveWorkerOnce } from "../../../scripts/lab/worker-owner";
 import { problem } from "../../command/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
@@ -24,7 +24,7 @@ afterEach(() => consul.close());
 /** Each wait, Nomad's worker looks at the owner as it does in earnest. */
 function up(choice?: Side, looks = true): Promise<string> {
   const { sources } = leaseAccess(
-    doorTo(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+    connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;
   return giveWorkerOnce(sources, {

@@ -7,7 +7,7 @@ import { coverageOutcome } from "../../../scripts/migration/cutover/world/covera
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
 import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
 import { seeWorkers } from "../../../scripts/migration/cutover/world/machines";
-import { reachScript } from "../../../scripts/migration/data-move/world/host-scripts";
+import { reachScript } from "../../../scripts/systems/legacy/scripts";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
 import { all, FORWARD, perform, SETTINGS } from "./procedure";

@@ -88,7 +88,7 @@ test("interrupted with no worker anywhere, it says so, here and from another mac
 });
 
 test("a data move that stands still on another machine is said here too", async () => {
-  await (await claimsIn(operator.kv).take("data-move", "m1")).rest();
+  await (await claimsIn(operator.kv).take("data-move", "m1")).suspend();
   expect((await operator.reads("a data move has not ended", "status")).status).toBe(1);
 });
 

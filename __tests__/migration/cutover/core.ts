@@ -3,7 +3,7 @@ import { execute, type Execution } from "../../../scripts/migration/cutover/exec
 import type { Direction, Entry } from "../../../scripts/migration/cutover/entry";
 import { planCutover, type Planned, type PlanInputs } from "../../../scripts/migration/cutover/planner";
 import type { Step, StepOutcome } from "../../../scripts/migration/cutover/step";
-import type { Outcome } from "../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../scripts/command/outcome";
 import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 
 export class World {

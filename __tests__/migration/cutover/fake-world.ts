@@ -2,7 +2,7 @@
  * A cutover's world in memory: a double. Its worker of Nomad runs while the owner key says so, its legacy worker
  * while it was started, and it counts the moments at which two of them run, or none.
  */
-import type { Outcome } from "../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../scripts/command/outcome";
 import type { GiveResult } from "../../../scripts/worker/give";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";

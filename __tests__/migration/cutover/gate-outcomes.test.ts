@@ -2,7 +2,7 @@
 import { foldChecks } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
-import { fail, inconclusive, pass, type Outcome } from "../../../scripts/health/doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
 
 const result = (title: string, outcome: Outcome) => ({ id: title, title: `server-1: ${title}`, outcome });
 

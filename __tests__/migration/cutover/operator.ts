@@ -2,7 +2,7 @@
 import { Duration } from "../../../contracts/units";
 import { cutoverCommand } from "../../../scripts/migration/cutover/command";
 import { cutoverSettings } from "../../../scripts/migration/cutover/settings";
-import { unended } from "../../../scripts/procedure/claims";
+import { listUnfinished } from "../../../scripts/procedure/claims";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
@@ -34,14 +34,14 @@ export class Operator {
     const command = cutoverCommand(() => env, {
       variables: {},
       write: (text) => out.push(text),
-      complain: (text) => err.push(text),
+      logError: (text) => err.push(text),
       now: () => new Date(this.world.now),
       open: () => ({
         ledger: this.ledger,
         settings: cutoverSettings(env),
         dataMove: () => Promise.resolve(this.dataMove),
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
-        others: async () => unended(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
+        others: async () => listUnfinished(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
         endClaim: () => claimsIn(this.kv).end("cutover"),
         world: () => this.world,
       }),

@@ -1,5 +1,5 @@
 /** Whole procedures over the world's double: a planted fault for each gate, a kill at each call, and the way back from each. */
-import type { Outcome } from "../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../scripts/command/outcome";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
 import { Operator } from "./operator";

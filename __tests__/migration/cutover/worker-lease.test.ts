@@ -1,9 +1,9 @@
 /** The lease as a cutover uses it, over the double of Consul that the lease's commands have. */
-import { doorTo } from "../../../scripts/systems/doors";
+import { connect } from "../../../scripts/systems/connect";
 import { workerLease } from "../../../scripts/migration/cutover/world/worker-lease";
 import { leaseAccess, leaseCommands } from "../../../scripts/worker/lease-access";
 import type { WorkerLease } from "../../../scripts/migration/cutover/world";
-import { Interrupted } from "../../../scripts/command/interrupt";
+import { Interrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
 import { environment as production } from "../../jobs/worked-example";
 
@@ -15,7 +15,7 @@ beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.put(OWNER, "nomad");
   lease = workerLease(
-    leaseAccess(doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")).sources,
+    leaseAccess(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")).sources,
     leaseCommands(production),
   );
 });
@@ -55,7 +55,7 @@ test("the owner alone is set for a side that takes no lease; planted: another ow
   await lease.assign("legacy");
   expect(consul.keys.get(OWNER)?.value).toBe("legacy");
   const { sources } = leaseAccess(
-    doorTo(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
+    connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const raced = workerLease(
     {

@@ -142,7 +142,7 @@ test("machines that are not reached end with 2, and nothing was begun", async ()
   await operator.reads("a host that is not reached", "move");
   const unopened = moveCommands(() => environment, {
     variables: {},
-    complain: () => undefined,
+    logError: () => undefined,
     world: () => Promise.reject(new Error("CONSUL_HTTP_TOKEN is not set")),
     folder: () => join(folder, "b"),
   });

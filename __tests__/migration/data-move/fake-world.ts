@@ -1,6 +1,6 @@
 /** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
 import { createHash } from "node:crypto";
-import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/migration/data-move/app-variables";
+import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { setsKey } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import {
@@ -10,8 +10,8 @@ import {
   type Evidence,
   type KillSwitch,
   type World,
-  type Writer,
 } from "../../../scripts/migration/data-move/world";
+import type { Writer } from "../../../scripts/systems/legacy/types";
 import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
@@ -147,7 +147,10 @@ export class FakeWorld implements World {
       },
     };
     this.host = this.mortal("host", {
-      look: async () => ({ writers: { worker: this.writer("worker"), api: this.writer("api") }, freeBytes: this.free }),
+      inspect: async () => ({
+        writers: { worker: this.writer("worker"), api: this.writer("api") },
+        freeBytes: this.free,
+      }),
       reaches: async () => this.reachable,
       readFile: async (path) =>
         path in state.files ? { text: state.files[path], sha256: sha(state.files[path]) } : undefined,

@@ -1,5 +1,5 @@
 /** Guards of a move that takes the database of TIMESCALE_URL along, each with the defect planted that it is there for. */
-import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../../../scripts/migration/data-move/app-variables";
+import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./drive";
 import { FakeWorld, NEW_URL } from "./fake-world";
 import { moved, Operator, stops } from "./operator";

@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { importsFromHost } from "../../../scripts/migration/data-move/world/host-convex";
-import { legacyHost, type HostCommands } from "../../../scripts/migration/data-move/world/ssh-host";
+import { legacyHost, type HostCommands } from "../../../scripts/systems/legacy/host";
 
 // A shell takes a second where others compute.
 
@@ -105,7 +105,7 @@ test("what was started is seen with its identity, its environment, and without s
     "TIMESCALE_URL='postgres://a:p w@b/c'\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_MARKET_DATA_ENABLED=\n",
   );
   await legacy.start(["worker", "api"]);
-  const { writers, freeBytes } = await legacy.look();
+  const { writers, freeBytes } = await legacy.inspect();
   expect(writers.worker).toMatchObject({
     ours: true,
     strangers: [],
@@ -120,10 +120,10 @@ test("what was started is seen with its identity, its environment, and without s
     });
   expect(freeBytes).toBeGreaterThan(0);
   await legacy.start(["worker", "api"]);
-  expect((await legacy.look()).writers.worker.running?.pid).toBe(writers.worker.running!.pid);
+  expect((await legacy.inspect()).writers.worker.running?.pid).toBe(writers.worker.running!.pid);
   await legacy.stop("worker");
   await legacy.stop("worker");
-  const after = (await legacy.look()).writers;
+  const after = (await legacy.inspect()).writers;
   expect([after.worker.running, after.api.running?.pid]).toEqual([undefined, writers.api.running!.pid]);
   expect(existsSync(join(checkout, ".pids/backend-jobs.pid"))).toBe(false);
 });
@@ -135,7 +135,7 @@ test("one that does not end at SIGTERM is killed after the grace", async () => {
   const began = Date.now();
   await legacy.stop("worker");
   expect(Date.now() - began).toBeGreaterThanOrEqual(600);
-  expect((await legacy.look()).writers.worker.running).toBeUndefined();
+  expect((await legacy.inspect()).writers.worker.running).toBeUndefined();
 });
 
 test("a pid file that names another process is seen, and no process is stopped", async () => {
@@ -143,7 +143,7 @@ test("a pid file that names another process is seen, and no process is stopped",
   children.push(other);
   writeFileSync(join(checkout, ".pids/backend-jobs.pid"), `${other.pid}\n`);
   const legacy = host();
-  expect((await legacy.look()).writers.worker).toMatchObject({
+  expect((await legacy.inspect()).writers.worker).toMatchObject({
     ours: false,
     running: { pid: other.pid, args: "sleep 60" },
   });
@@ -160,7 +160,7 @@ test("a second worker of the checkout is a stranger; an editor, and another chec
   const elsewhere = spawn(join(folder, "bun"), ["run", "/app/src/jobs/worker.ts"], { cwd: folder });
   children.push(second, editor, elsewhere);
   await new Promise((done) => setTimeout(done, 100));
-  const { strangers } = (await legacy.look()).writers.worker;
+  const { strangers } = (await legacy.inspect()).writers.worker;
   expect(strangers.map(({ pid }) => pid)).toEqual(existsSync("/proc/self/cwd") ? [second.pid] : []);
 });
 
@@ -168,7 +168,7 @@ test("what a worker started is no stranger", async () => {
   writeFileSync(join(folder, "bun"), `#!/bin/bash\nif [ -z "$BELOW" ]; then BELOW=1 "$0" "$@"; else sleep 60; fi\n`);
   const legacy = host();
   await legacy.start(["worker"]);
-  expect((await legacy.look()).writers.worker).toMatchObject({ ours: true, strangers: [] });
+  expect((await legacy.inspect()).writers.worker).toMatchObject({ ours: true, strangers: [] });
 });
 
 test("a command that stops is used in place of the PID; one that stops nothing ends in SIGKILL", async () => {
@@ -176,7 +176,7 @@ test("a command that stops is used in place of the PID; one that stops nothing e
   await legacy.start(["worker"]);
   await legacy.stop("worker");
   expect(existsSync(join(checkout, "asked"))).toBe(true);
-  expect((await legacy.look()).writers.worker.running).toBeUndefined();
+  expect((await legacy.inspect()).writers.worker.running).toBeUndefined();
   const broken = host({ stop: { worker: "exit 7", api: undefined } });
   await broken.start(["worker"]);
   await expect(broken.stop("worker")).rejects.toThrow(/exit 7.* 7$/);
@@ -309,5 +309,5 @@ describe("a Convex as the host finds it", () => {
 });
 
 test("without a checkout it says so", async () => {
-  await expect(host({ checkout: join(folder, "gone") }).look()).rejects.toThrow(/gone/);
+  await expect(host({ checkout: join(folder, "gone") }).inspect()).rejects.toThrow(/gone/);
 });

@@ -62,7 +62,7 @@ export class Operator {
     for (const command of moveCommands(() => alike(this.world), {
       variables: {},
       write: (text) => out.push(text),
-      complain: (text) => said.push(text),
+      logError: (text) => said.push(text),
       progress: silentProgress,
       world: async (_, { acceptMixedNumbers }) => {
         this.accepted.push(acceptMixedNumbers);

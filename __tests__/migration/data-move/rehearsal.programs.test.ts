@@ -12,9 +12,9 @@ import { join, resolve } from "node:path";
 import { Duration, Size } from "../../../contracts/units";
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { envFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
-import type { ConvexAccess } from "../../../scripts/data/convex/convex-access";
-import { convexCli } from "../../../scripts/data/convex/cli";
-import { ConvexInstance } from "../../../scripts/data/convex/instance";
+import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import { convexCli } from "../../../scripts/systems/convex/cli";
+import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { performMove, situationOf, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/mover";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
@@ -26,7 +26,7 @@ import { appSource } from "../../../scripts/migration/data-move/world/app-source
 import { checkedSnapshots } from "../../../scripts/migration/data-move/world/checked-snapshots";
 import { convexSide } from "../../../scripts/migration/data-move/world/convex-side";
 import { importsFromHost } from "../../../scripts/migration/data-move/world/host-convex";
-import { legacyHost } from "../../../scripts/migration/data-move/world/ssh-host";
+import { legacyHost } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
@@ -288,7 +288,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     });
     await expect(performMove(first)).rejects.toThrow();
     expect(situationOf(first.journal.entries()).done.has("import")).toBe(true);
-    expect((await world.host.look()).writers.worker.running).toBeUndefined();
+    expect((await world.host.inspect()).writers.worker.running).toBeUndefined();
     await undoMove(mover("m1"), false);
     expect([...(await world.target.counts())]).toEqual([]);
     expect([...(await world.target.environment()).keys()]).toEqual([]);
@@ -315,7 +315,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       freeze: { stoppedSeconds: expect.any(Number) as number },
     });
     expect((await world.target.environment()).get("MODEL_KEY")).toBe("of convex\nin two lines");
-    const { writers } = await world.host.look();
+    const { writers } = await world.host.inspect();
     expect([writers.api.convexUrl, writers.worker.convexUrl]).toEqual([target.url, target.url]);
     expect(await killSwitch()).toBe(false);
     const counts = await world.source.counts();

@@ -5,7 +5,8 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
-import { connection, timescale } from "../../../scripts/migration/data-move/world/timescale";
+import { timescale } from "../../../scripts/migration/data-move/world/timescale";
+import { libpqVariables } from "../../../scripts/systems/legacy/psql";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 const programs = versions
@@ -14,10 +15,10 @@ const programs = versions
 const described = programs === undefined ? describe.skip : describe;
 
 test("an address becomes libpq's variables, safe in a shell", () => {
-  expect(connection("postgres://us%40er:p'%20w@db.example:6000/name?sslmode=require")).toBe(
+  expect(libpqVariables("postgres://us%40er:p'%20w@db.example:6000/name?sslmode=require")).toBe(
     "PGHOST='db.example' PGPORT='6000' PGUSER='us@er' PGPASSWORD='p'\\'' w' PGDATABASE='name' PGSSLMODE='require'",
   );
-  expect(() => connection("http://x")).toThrow("TIMESCALE_URL");
+  expect(() => libpqVariables("http://x")).toThrow("TIMESCALE_URL");
 });
 
 described("with a Postgres of this machine", () => {

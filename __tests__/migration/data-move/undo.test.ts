@@ -71,7 +71,7 @@ test("a file that was set to the platform's Convex by hand keeps the processes f
 test("a process that comes up on the platform's Convex all the same is seen before that is emptied", async () => {
   const operator = await moved();
   const { host, state } = operator.world;
-  const { look } = host;
+  const { inspect: look } = host;
   let elsewhere = true;
   Object.assign(host, {
     look: async () => {

@@ -12,7 +12,7 @@ import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
 import { endOver, lastMove, type KeptMove } from "../../../scripts/migration/data-move/last-move";
 import { performMove, situationOf, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/mover";
 import type { World } from "../../../scripts/migration/data-move/world";
-import { Claims, type Held, type Kind } from "../../../scripts/procedure/claims";
+import { Claims, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../procedure/memory-kv";
 import { inputs } from "../cutover/core";
 import { CONVEX, FakeWorld as CutoverDouble } from "../cutover/fake-world";
@@ -22,11 +22,11 @@ import { MemoryJournal, options } from "../data-move/drive";
 import { FakeWorld as MoveDouble, NEW_URL } from "../data-move/fake-world";
 import type { Process, Processes } from "./processes";
 
-const NO_CLAIM: Held = {
+const NO_CLAIM: HeldClaim = {
   lost: new AbortController().signal,
   abandon: async () => undefined,
   release: async () => undefined,
-  rest: async () => undefined,
+  suspend: async () => undefined,
   beginDowntime: async () => undefined,
   endDowntime: async () => undefined,
 };
@@ -68,8 +68,8 @@ export class Machines {
     const { owners, running } = this.legacy.state;
     return [...(owners.worker === "nomad" ? ["nomad"] : []), ...(running.worker ? ["legacy"] : [])];
   }
-  get claims(): readonly { readonly kind: Kind; readonly id: string }[] {
-    return JSON.parse(this.legacy.state.lock ?? "[]") as { kind: Kind; id: string }[];
+  get claims(): readonly { readonly kind: ClaimKind; readonly id: string }[] {
+    return JSON.parse(this.legacy.state.lock ?? "[]") as { kind: ClaimKind; id: string }[];
   }
 
   readonly look = (): void => {
@@ -112,7 +112,7 @@ export class Machines {
   /** Each living process writes its claim anew. */
   private beatOf(living: ReadonlySet<string>): void {
     const claims = this.claims as readonly {
-      readonly kind: Kind;
+      readonly kind: ClaimKind;
       readonly id: string;
       by: string;
       beat: number | null;
@@ -148,7 +148,7 @@ export class Machines {
     process: Process,
     processes: Processes,
     { journal, folder }: KeptMove,
-    hold = (move: string): Promise<Held> => this.claimsOf(process, processes).take("data-move", move),
+    hold = (move: string): Promise<HeldClaim> => this.claimsOf(process, processes).take("data-move", move),
   ): Promise<MoverOptions> {
     const { legacy } = this;
     const keys = { ...pick(process.seen(legacy.keys)), hold };

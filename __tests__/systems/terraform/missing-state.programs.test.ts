@@ -2,7 +2,7 @@
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted } from "../../../scripts/command/interrupt";
+import { Interrupted } from "../../../scripts/command/errors";
 import { run } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { problem } from "../../command/problem";

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { synthesized } from "../../../scripts/systems/terraform/synthesized";
+import { synthesizeCached } from "../../../scripts/systems/terraform/synthesized";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { environment } from "../../jobs/worked-example";
 
@@ -21,7 +21,7 @@ const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
 const edited = "{}";
 
 test("the stacks lie where a deploy looks for them, and are made anew once sources, environment, a file of it or their texts are others", async () => {
-  const { stacks, held } = await synthesized(environment, "one");
+  const { stacks, held } = await synthesizeCached(environment, "one");
   expect([Object.keys(stacks).sort(), held > 10]).toEqual([[...STACK_IDS].sort(), true]);
   for (const stack of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", stack, "cdk.tf.json"))).toBe(true);
 
@@ -29,19 +29,19 @@ test("the stacks lie where a deploy looks for them, and are made anew once sourc
   const record = join(".gvfx", "cdktf.out.synthesized.json");
   const recorded = () => readFileSync(record, "utf8");
   const before = recorded();
-  expect((await synthesized(environment, "one")).held).toBe(held);
+  expect((await synthesizeCached(environment, "one")).held).toBe(held);
   expect(recorded()).toBe(before);
 
-  await synthesized(environment, "another");
+  await synthesizeCached(environment, "another");
   expect(recorded()).not.toBe(before);
-  await synthesized({ ...environment, dataPlane: { ...environment.dataPlane, node: "server-2" } }, "another");
+  await synthesizeCached({ ...environment, dataPlane: { ...environment.dataPlane, node: "server-2" } }, "another");
   expect(readFileSync(app, "utf8")).not.toBe("");
-  await synthesized(environment, "one");
+  await synthesizeCached(environment, "one");
   writeFileSync(app, edited);
-  await synthesized(environment, "one");
+  await synthesizeCached(environment, "one");
   expect(readFileSync(app, "utf8")).toBe(text);
   // Whose sources are not known is never taken for known.
   writeFileSync(app, edited);
-  await synthesized(environment, undefined);
+  await synthesizeCached(environment, undefined);
   expect(readFileSync(app, "utf8")).toBe(text);
 });

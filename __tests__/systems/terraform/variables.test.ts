@@ -1,5 +1,5 @@
 /** With what Terraform logs in. */
-import { stackVariables } from "../../../scripts/systems/doors";
+import { stackVariables } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/worked-example";
 
 test("TFE_TOKEN is for the host of the environment's states, unless that has a token of its own", () => {

@@ -5,26 +5,30 @@ import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { framed, type Surroundings } from "../../command/frame";
-import { STATUS } from "../../command/status";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { DRILL_PAGE, drillDocsPage } from "../../drill/report/docs-page";
-import { readSynthesized } from "../../deploy/preview/synthesized";
+import { readSynthesized } from "../../systems/terraform/manifest";
 import { foundationPage, type Addressed } from "./foundation";
 import { guardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE, commandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE, contractsPage } from "./reference-contracts";
 import { README, readmePage } from "./readme";
-import { runbooks } from "./runbooks";
 import { WORKER_PAGE, workerPage } from "./worker";
+import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
+import type { Environment } from "../../../environments/schema";
+
+/** Pages of a layer that this one may not import. */
+export type PageSource = (env: Environment) => Page[];
 
 const example = () => parseEnvironment("production", production);
 
 /** Path and text of each generated page. Names, addresses and values come from the worked example, never from the operator's environments. */
-export async function generatedPages(): Promise<{ readonly file: string; readonly text: string }[]> {
+export async function generatedPages(program: Command, sources: readonly PageSource[]): Promise<Page[]> {
   // Loaded only here: cdktf, and the compiler that reads the schema's sources.
   const { synthesize } = await import("../../../synth");
   const { ENVIRONMENT_PAGE, environmentPage } = await import("./reference-environment");
-  const { gvfxProgram } = await import("../../command/program");
   const env = example();
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
   try {
@@ -40,39 +44,33 @@ export async function generatedPages(): Promise<{ readonly file: string; readonl
       { file: DRILL_PAGE, text: drillDocsPage() },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
       { file: CONTRACTS_PAGE, text: contractsPage(env) },
-      { file: COMMANDS_PAGE, text: commandsPage(gvfxProgram(() => env)) },
-      ...runbooks(env),
+      { file: COMMANDS_PAGE, text: commandsPage(program) },
+      ...[...sources, renderIncidentRunbooks].flatMap((source) => source(env)),
     ];
   } finally {
     rmSync(outdir, { recursive: true, force: true });
   }
 }
 
-export interface DocsSurroundings extends Surroundings {
-  /** @default those that the code makes */
-  readonly pages?: typeof generatedPages;
-}
-
-export function docsCommand(surroundings: DocsSurroundings = {}): Command {
-  const { pages = generatedPages } = surroundings;
-  return new Command("docs")
+export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
+  return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
     .description("write the pages of docs/ that are made from code")
     .option("--check", "write nothing; fail when a page differs")
     .action(
-      framed(
+      createActionFactory(
         example,
-        surroundings,
-      )(async ({ write, complain }, { check }: { readonly check?: boolean }) => {
+        io,
+      )(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
         const stale = (await pages()).filter(({ file, text }) => readIfThere(file) !== text);
         for (const { file, text } of stale) {
-          if (check) complain(`${file} differs from the code that generates it; write it again: npm run docs`);
+          if (check) logError(`${file} differs from the code that generates it; write it again: npm run docs`);
           else {
             mkdirSync(dirname(file), { recursive: true });
             writeFileSync(file, text);
             write(file);
           }
         }
-        return check && stale.length > 0 ? STATUS.notWell : STATUS.well;
+        return check && stale.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 }

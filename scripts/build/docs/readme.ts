@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 import { platformModel } from "../../deploy/preview/model";
-import type { SynthesizedStack } from "../../deploy/preview/synthesized";
+import type { SynthesizedStack } from "../../systems/terraform/manifest";
 import { previewText } from "../../deploy/preview/text";
 import { withTables } from "./worker";
 

@@ -1,6 +1,7 @@
 /** docs/reference/commands.md: what can be typed after gvfx, and with what it ends. */
 import type { Command } from "commander";
-import { nameOf, OWN_STATUSES, STATUS, statusOfFailure } from "../../command/status";
+import { EXIT, readExitCodes } from "../../command/exit-codes";
+import { commandPath } from "../../command/invocation";
 
 export const COMMANDS_PAGE = "docs/reference/commands.md";
 
@@ -12,11 +13,11 @@ Each is typed as \`npm run gvfx -- ‹command›\`; \`--help\` after it says mor
 
 | ends with | |
 |---|---|
-| ${STATUS.well} | it is well, or it is done |
-| ${STATUS.notWell} | it is not well, or it was refused; where marked ¹, also: it could not be done |
-| ${STATUS.notDone} | it could not be asked or done |
-| ${STATUS.inconclusive} | nothing is known to be amiss, and not all of it could be seen |
-| ${STATUS.interrupted} | Ctrl-C, SIGTERM or SIGHUP |
+| ${EXIT.ok} | it is well, or it is done |
+| ${EXIT.failed} | it is not well, or it was refused; where marked ¹, also: it could not be done |
+| ${EXIT.error} | it could not be asked or done |
+| ${EXIT.inconclusive} | nothing is known to be amiss, and not all of it could be seen |
+| ${EXIT.interrupted} | Ctrl-C, SIGTERM or SIGHUP |
 
 | command | |
 |---|---|
@@ -35,12 +36,13 @@ export function answersItself(command: Command): boolean {
 }
 
 function row(command: Command): string {
-  const name = nameOf(command);
+  const name = commandPath(command);
   const given = command.registeredArguments.map((argument) =>
     argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,
   );
-  const statuses = OWN_STATUSES[name] && `Ends with ${OWN_STATUSES[name]}.`;
-  const mark = !statuses && statusOfFailure(command) === STATUS.notWell ? " ¹" : "";
+  const { meanings, onError } = readExitCodes(command);
+  const statuses = meanings && `Ends with ${meanings}.`;
+  const mark = !statuses && onError === EXIT.failed ? " ¹" : "";
   const text = [command.description().replace(/\.?$/, "."), statuses].filter(Boolean).join(" ").replaceAll("|", "\\|");
   return `| \`${[name, ...given].join(" ").replaceAll("|", "\\|")}\`${mark} | ${text} |`;
 }

@@ -1,5 +1,5 @@
 /** What a runbook is: the operator's words, a step after the other. The cutover's and the data move's come from the steps that their commands run. */
-import type { StepText } from "../../migration/cutover/step";
+import type { StepText } from "../../procedure/step";
 
 export interface Runbook {
   /** Name of the page, without folder and ending. */

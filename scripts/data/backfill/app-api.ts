@@ -9,7 +9,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { request, Unreachable, type Answer } from "../../systems/http";
+import { request, Unreachable, type HttpResponse } from "../../systems/http";
 import { parseJson } from "../../command/json";
 
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
@@ -78,7 +78,7 @@ export function appApi(address: string, token: string | undefined, answerTimeout
   };
 }
 
-function read({ status, text }: Answer): IngestAnswer {
+function read({ status, text }: HttpResponse): IngestAnswer {
   if (status === 202 || status === 200) {
     const summaries = summarySchema.safeParse(parseJson(text));
     if (!summaries.success)

@@ -2,30 +2,30 @@
 import { APP_DATABASE } from "../../../constructs/jobs/postgres";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
-import { legacyDatabase } from "../../migration/data-move/world/legacy";
+import { legacyDatabase } from "../../systems/legacy/connect";
 import { withoutCredentials } from "../../systems/credentials";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { runScript } from "../../systems/ssh";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import { serverOn } from "../restore/database";
 import { script } from "../restore/shell";
-import type { MarketDatabase } from "./postgres-market-data";
+import type { SqlDatabase } from "../../systems/legacy/psql";
 
-export function appDatabase(door: Door, side: Side, signal?: AbortSignal): MarketDatabase {
-  if (side === "legacy") return legacyDatabase(door, signal);
-  const { env } = door;
+export function appDatabase(connection: Connection, side: Side, signal?: AbortSignal): SqlDatabase {
+  if (side === "legacy") return legacyDatabase(connection, signal);
+  const { env } = connection;
   const { name, volumesRoot } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
   const server = serverOn(`${volumesRoot}/${hostVolume(JOBS.postgres)}`);
   return {
     address: `Postgres on ${name}`,
-    ask: (sql) =>
+    query: (sql) =>
       runScript(
-        door.machine(name),
+        connection.machine(name),
         script(`${server}
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}
 GVFX_END_OF_SQL`),
-        { variables: withoutCredentials(door.variables), signal },
+        { variables: withoutCredentials(connection.variables), signal },
       ),
   };
 }

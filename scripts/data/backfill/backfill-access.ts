@@ -6,11 +6,10 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { request } from "../../systems/http";
-import type { Door } from "../../systems/door";
-import { ofSide } from "../../systems/reach";
+import type { Connection } from "../../systems/connection";
+import { resolveSideUrls, type Side } from "../../systems/sides";
 import { secretValue } from "../../systems/secrets";
-import type { Side } from "../../worker/sources";
-import { convexAccess } from "../convex/convex-access";
+import { convexAccess } from "../../systems/convex/access";
 import { appApi, type AppApi } from "./app-api";
 import { appDatabase } from "./app-database";
 import { convexCalls } from "./convex-calls";
@@ -29,25 +28,29 @@ export interface BackfillAccess {
 }
 
 /** @throws Error when the lab is not up, or does not publish a port that is needed */
-export function backfillAccess(door: Door, side: Side, signal?: AbortSignal): BackfillAccess {
-  const { markets, tuning } = door.env;
-  const convex = convexAccess(door, side);
+export function backfillAccess(connection: Connection, side: Side, signal?: AbortSignal): BackfillAccess {
+  const { markets, tuning } = connection.env;
+  const convex = convexAccess(connection, side);
   const inConvex = convexMarketData(convexCalls(convex.address, signal), () => convex.adminKey());
   return {
     data: inPostgres(tuning.worker, STORE_SWITCHES.marketData)
-      ? postgresMarketData(appDatabase(door, side, signal), markets.bingxOverride ?? allPairs(markets), inConvex)
+      ? postgresMarketData(appDatabase(connection, side, signal), markets.bingxOverride ?? allPairs(markets), inConvex)
       : inConvex,
     api: async () => {
-      const token = await apiToken(door, side);
-      return appApi(await answering(apiAddresses(door, side), signal), token);
+      const token = await apiToken(connection, side);
+      return appApi(await answering(apiAddresses(connection, side), signal), token);
     },
   };
 }
 
 /** Where a side's api may be asked: for Nomad the gateway of either app node. @throws Error when a lab publishes none */
-export function apiAddresses(door: Door, side: Side): string[] {
-  const { env } = door;
-  return ofSide(door, side, { what: "the app's api", nomad: env.ports.api, legacy: env.legacy.ports.api });
+export function apiAddresses(connection: Connection, side: Side): string[] {
+  const { env } = connection;
+  return resolveSideUrls(connection, side, {
+    what: "the app's api",
+    nomad: env.ports.api,
+    legacy: env.legacy.ports.api,
+  });
 }
 
 async function answering(addresses: readonly string[], signal: AbortSignal | undefined): Promise<string> {
@@ -75,8 +78,8 @@ async function answering(addresses: readonly string[], signal: AbortSignal | und
 }
 
 /** An app that is given no API_TOKEN takes every call: legacy may run so. */
-export async function apiToken(door: Door, side: Side): Promise<string | undefined> {
-  return side === "legacy" ? door.variables[TOKEN]?.trim() || undefined : secretValue(door, TOKEN);
+export async function apiToken(connection: Connection, side: Side): Promise<string | undefined> {
+  return side === "legacy" ? connection.variables[TOKEN]?.trim() || undefined : secretValue(connection, TOKEN);
 }
 
 /** How long the app lets an ingest be before it takes it for dead: as it is deployed, or the app's default. */

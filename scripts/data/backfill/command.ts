@@ -5,12 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { duration, whole } from "../../command/options";
-import { STATUS } from "../../command/status";
-import { claimed, yesOption } from "../../procedure/claimed";
-import type { Door } from "../../systems/door";
-import { SIDES, type Side } from "../../worker/sources";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { parseDuration, parsePositiveInteger } from "../../command/options";
+import { EXIT } from "../../command/exit-codes";
+import { withClaim, yesOption } from "../../procedure/open-claims";
+import type { Connection } from "../../systems/connection";
+import { SIDES, type Side } from "../../systems/sides";
 import { explain } from "../convex/explain";
 import { backfill, type BackfillOptions } from "./backfill";
 import { backfillAccess, runTimeout, type BackfillAccess } from "./backfill-access";
@@ -25,15 +26,19 @@ const DEFAULT_MAX_BATCHES = 10;
 /** A call brings 5,000 minutes: nine of them bring thirty days. */
 const DEFAULT_MAX_CALLS = 25;
 const WAIT_EVERY = Duration.seconds(15);
-const EXIT: Readonly<Record<CoverageVerdict, number>> = {
-  pass: STATUS.well,
-  fail: STATUS.notWell,
+const VERDICT_EXIT: Readonly<Record<CoverageVerdict, number>> = {
+  pass: EXIT.ok,
+  fail: EXIT.failed,
   // Released before there was one table.
-  inconclusive: STATUS.notDone,
+  inconclusive: EXIT.error,
 };
 
-export interface BackfillSurroundings extends Surroundings {
-  readonly access?: (door: Door, side: Side, signal: AbortSignal) => BackfillAccess | Promise<BackfillAccess>;
+export interface BackfillDependencies extends CommandIo {
+  readonly access?: (
+    connection: Connection,
+    side: Side,
+    signal: AbortSignal,
+  ) => BackfillAccess | Promise<BackfillAccess>;
   /** Where journals and reports go. @default .gvfx/<environment>/data */
   readonly folder?: (env: Environment) => string;
   /** @default a timer */
@@ -55,17 +60,17 @@ interface BackfillFlags extends Selection {
   readonly yes: boolean;
 }
 
-export function backfillCommands(environment: () => Environment, surroundings: BackfillSurroundings = {}): Command[] {
+export function backfillCommands(environment: () => Environment, io: BackfillDependencies = {}): Command[] {
   const {
     access = backfillAccess,
     folder = (env) => join(".gvfx", env.name, "data"),
     wait = (time, signal) => sleep(time.milliseconds, undefined, { signal }),
     clock = () => performance.now(),
-  } = surroundings;
-  const run = framed(environment, surroundings);
+  } = io;
+  const run = createActionFactory(environment, io);
 
   const measured = async (
-    { env, progress, signal }: Task,
+    { env, progress, signal }: CommandContext,
     { side }: Selection,
     pairs: readonly string[],
     opened: BackfillAccess,
@@ -88,12 +93,12 @@ export function backfillCommands(environment: () => Environment, surroundings: B
   )
     .addOption(
       new Option("--max-batches <n>", "batches of 500 candles of each interval in one call")
-        .argParser(whole)
+        .argParser(parsePositiveInteger)
         .default(DEFAULT_MAX_BATCHES),
     )
     .addOption(
       new Option("--max-calls <n>", "calls for one pair, until the window of the environment's coverage is full")
-        .argParser(whole)
+        .argParser(parsePositiveInteger)
         .default(DEFAULT_MAX_CALLS),
     )
     .option("--fresh", "begin anew, instead of going on with a backfill that did not end", false)
@@ -102,10 +107,10 @@ export function backfillCommands(environment: () => Environment, surroundings: B
     .action(
       run(
         async (task, options: BackfillFlags) => {
-          const { env, door, json, write, answer, progress, signal } = task;
+          const { env, connection, json, write, printResult, progress, signal } = task;
           const { side, maxBatches, maxCalls, fresh, yes } = options;
           const pairs = selectPairs(env.markets, options);
-          const opened = await access(door, side, signal);
+          const opened = await access(connection, side, signal);
           const api = await opened.api();
           const say = json ? () => undefined : write;
           say(
@@ -127,24 +132,24 @@ export function backfillCommands(environment: () => Environment, surroundings: B
               say,
               clock,
             };
-            const results = await claimed({ ...task, yes }, "backfill", (ended) =>
+            const results = await withClaim({ ...task, yes }, "backfill", (ended) =>
               backfill(
                 { api, data: opened.data, journal },
                 { ...settings, signal: ended, wait: (time) => wait(time, ended) },
               ),
             );
             const { report, path } = await measured(task, options, pairs, opened);
-            answer({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
+            printResult({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
               [...results.map(resultLine), "", textCoverage(report, env.coverage), `Report: ${path}`].join("\n"),
             );
             return results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted")
-              ? EXIT[report.verdict]
-              : STATUS.notWell;
+              ? VERDICT_EXIT[report.verdict]
+              : EXIT.failed;
           } finally {
             journal.close();
           }
         },
-        { explain, interrupt: { left: FOLLOWED } },
+        { explain, interrupt: { result: FOLLOWED } },
       ),
     );
 
@@ -157,26 +162,26 @@ export function backfillCommands(environment: () => Environment, surroundings: B
       new Option(
         "--wait <duration>",
         "look again until everything passes, for at most so long; for example 20m after the worker was started",
-      ).argParser(duration),
+      ).argParser(parseDuration),
     )
     .addHelpText("after", COVERAGE_HELP)
     .action(
       run(
         async (task, options: Selection & { readonly wait?: Duration }) => {
-          const { env, door, answer, signal } = task;
+          const { env, connection, printResult, signal } = task;
           const pairs = selectPairs(env.markets, options);
-          const opened = await access(door, options.side, signal);
+          const opened = await access(connection, options.side, signal);
           const until = clock() + (options.wait?.milliseconds ?? 0);
           for (;;) {
             const { report, path } = await measured(task, options, pairs, opened);
             if (report.verdict === "pass" || clock() >= until) {
-              answer({ ...report, report: path }, () => `${textCoverage(report, env.coverage)}\nReport: ${path}`);
-              return EXIT[report.verdict];
+              printResult({ ...report, report: path }, () => `${textCoverage(report, env.coverage)}\nReport: ${path}`);
+              return VERDICT_EXIT[report.verdict];
             }
             await wait(WAIT_EVERY, signal);
           }
         },
-        { explain, interrupt: { left: "Interrupted. Nothing was changed." } },
+        { explain, interrupt: { result: "Interrupted. Nothing was changed." } },
       ),
     );
 

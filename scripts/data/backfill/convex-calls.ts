@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, request, Unreachable, UnexpectedAnswer } from "../../systems/http";
+import { json, request, Unreachable, UnexpectedResponse } from "../../systems/http";
 
 /** A query that reads its limit of rows takes seconds; one that takes longer hangs. */
 const ANSWER_TIMEOUT = Duration.seconds(60);
@@ -48,7 +48,7 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
       answerTimeout: ANSWER_TIMEOUT,
       signal,
     });
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Convex's ${path}`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Convex's ${path}`);
     const read = answerSchema.parse(json(answer, `Convex's ${path}`));
     if (read.status === "error") throw new QueryFailed(path, firstLine(read.errorMessage));
     return read.value;
@@ -67,7 +67,7 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
     },
     async clockAhead() {
       const { status, clockOffset } = await request(`${address}/version`, { signal });
-      if (status !== 200) throw new UnexpectedAnswer(status, `Convex's /version at ${address}`);
+      if (status !== 200) throw new UnexpectedResponse(status, `Convex's /version at ${address}`);
       return clockOffset === undefined || Math.abs(clockOffset.milliseconds) <= clockOffset.uncertainty
         ? 0
         : clockOffset.milliseconds;
@@ -79,7 +79,7 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
 function passing(error: unknown): boolean {
   return (
     (error instanceof Unreachable && error.reason !== "interrupted") ||
-    (error instanceof UnexpectedAnswer && (error.status >= 500 || error.status === 429))
+    (error instanceof UnexpectedResponse && (error.status >= 500 || error.status === 429))
   );
 }
 

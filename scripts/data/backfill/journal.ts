@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { Journal } from "../../procedure/journal";
+import { JsonLinesFile } from "../../procedure/json-lines";
 import { lockFile } from "../../procedure/lock";
 import type { MadeCall } from "./follow";
 
@@ -132,8 +132,8 @@ export function openJournal(
 }
 
 /** What another version wrote, and this one does not know, is left out. */
-function linesOf(path: string): Journal<JournalEvent> {
-  return new Journal(path, (value) => eventSchema.safeParse(value).data);
+function linesOf(path: string): JsonLinesFile<JournalEvent> {
+  return new JsonLinesFile(path, (value) => eventSchema.safeParse(value).data);
 }
 
 /** What a journal's events amount to. */

@@ -1,6 +1,6 @@
 /** Looks at every pair and feed, and judges: what cannot be read is inconclusive, never a pass and never a failure. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
 import { silentProgress, type Progress } from "../../command/progress";
 import { AHEAD_MS, assessCandles, assessTimes, windowOf, type CoverageSettings, type Reading } from "./assess";

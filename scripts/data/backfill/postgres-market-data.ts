@@ -1,13 +1,7 @@
 /** The market data in the Postgres of TIMESCALE_URL. Each question is a connection to the data node, so one brings all pairs. */
 import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
 import type { MarketData } from "./market-data";
-
-export interface MarketDatabase {
-  /** For sentences. */
-  readonly address: string;
-  /** @returns lines, their columns divided by "|" */
-  ask(sql: string): Promise<readonly string[]>;
-}
+import type { SqlDatabase } from "../../systems/legacy/psql";
 
 type Times = ReadonlyMap<string, readonly number[]>;
 
@@ -19,12 +13,12 @@ const inMs = (time: string): string => `round(extract(epoch FROM ${time}) * 1000
  * @param runs of the app's ingest lock, which are in Convex
  */
 export function postgresMarketData(
-  { address, ask: askAsIs }: MarketDatabase,
+  { address, query: askAsIs }: SqlDatabase,
   pairs: readonly string[],
   { lockRuns }: Pick<MarketData, "lockRuns">,
 ): MarketData {
   /** The app makes its tables when it first writes: until then there is no row. */
-  const ask: MarketDatabase["ask"] = (sql) =>
+  const ask: SqlDatabase["query"] = (sql) =>
     askAsIs(sql).catch((error: Error) => {
       if (/relation "\w+" does not exist/.test(error.message)) return [];
       throw error;

@@ -1,6 +1,6 @@
 /** What a look at the market data found: the proof that a backfill, and a cutover's gate, go by. */
 import type { Feed } from "../../../contracts/markets";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 
 /** `inconclusive`: it could not be judged, which is neither good nor bad news: look into it and ask again. */
 export type CoverageVerdict = "pass" | "fail" | "inconclusive";

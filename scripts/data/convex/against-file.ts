@@ -1,27 +1,27 @@
 /** `--against SIDE` of validate and diff: opens the side, the snapshot, and compares. */
-import type { Door } from "../../systems/door";
-import type { Side } from "../../worker/sources";
+import type { Connection } from "../../systems/connection";
+import type { Side } from "../../systems/sides";
 import type { Progress } from "../../command/progress";
 import { openSnapshot } from "../snapshot/open";
 import type { SnapshotReport, TableDiff } from "../snapshot/types";
 import { diffAgainst, validateAgainst, type AgainstReport } from "./against";
-import { dataFolder, openSide, type ConvexSurroundings } from "./sides";
+import { dataFolder, openSide, type ConvexDependencies } from "./sides";
 
 /** A snapshot that was checked offline already, against a running Convex. @throws when either cannot be read */
 export async function validateFileAgainst(
-  door: Door,
+  connection: Connection,
   report: SnapshotReport,
   side: Side,
-  surroundings: ConvexSurroundings & { readonly progress?: Progress },
+  io: ConvexDependencies & { readonly progress?: Progress },
 ): Promise<AgainstReport> {
-  const { instance } = await openSide(door, side, surroundings);
+  const { instance } = await openSide(connection, side, io);
   await instance.version();
   const snapshot = await openSnapshot(report.path);
   try {
     return await validateAgainst(report, snapshot, instance, {
-      criticalTables: door.env.dataMove.criticalTables,
-      progress: surroundings.progress,
-      signal: surroundings.signal,
+      criticalTables: connection.env.dataMove.criticalTables,
+      progress: io.progress,
+      signal: io.signal,
     });
   } finally {
     await snapshot.close();
@@ -30,16 +30,16 @@ export async function validateFileAgainst(
 
 /** What a running Convex has in addition to the snapshot is "added". @throws when either cannot be read */
 export async function diffFileAgainst(
-  door: Door,
+  connection: Connection,
   path: string,
   side: Side,
-  surroundings: ConvexSurroundings & { readonly progress?: Progress },
+  io: ConvexDependencies & { readonly progress?: Progress },
 ): Promise<readonly TableDiff[]> {
-  const { instance, cli } = await openSide(door, side, surroundings);
+  const { instance, cli } = await openSide(connection, side, io);
   await instance.version();
   return diffAgainst(path, instance, cli, {
-    folder: dataFolder(door.env, "snapshots"),
-    progress: surroundings.progress,
-    signal: surroundings.signal,
+    folder: dataFolder(connection.env, "snapshots"),
+    progress: io.progress,
+    signal: io.signal,
   });
 }

@@ -5,12 +5,12 @@ import { silentProgress, type Progress } from "../../command/progress";
 import { diffSnapshots } from "../snapshot/diff";
 import type { Problem, Snapshot, SnapshotReport, TableDiff } from "../snapshot/types";
 import { ARTIFACT_TABLES, checkArtifact } from "./artifacts";
-import type { ConvexCli } from "./cli";
+import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
-import type { ConvexInstance } from "./instance";
+import type { ConvexInstance } from "../../systems/convex/instance";
 import { isClosedRun, RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
-import { differingFields, parseExported, type Fields } from "./values";
+import { differingFields, parseExported, type Fields } from "../../systems/convex/values";
 
 /** Documents of a table that are compared from either end: a page is cheap for the backend. */
 const SAMPLES = 100;

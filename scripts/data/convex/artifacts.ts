@@ -1,6 +1,6 @@
 /** Model artefacts: each row that names one, checked by its checksum wherever its bytes can be had. */
 import { createHash } from "node:crypto";
-import type { Fields } from "./values";
+import type { Fields } from "../../systems/convex/values";
 
 /** Tables of the app whose rows name an artefact: model_artifacts keeps it, agent_versions uses it. */
 export const ARTIFACT_TABLES = ["model_artifacts", "agent_versions"] as const;

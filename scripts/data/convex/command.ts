@@ -2,26 +2,28 @@
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { framed, Refusal, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import { claimed, yesOption } from "../../procedure/claimed";
-import type { Door } from "../../systems/door";
-import { SIDES, type Side } from "../../worker/sources";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { UserError } from "../../command/errors";
+import { EXIT } from "../../command/exit-codes";
+import { withClaim, yesOption } from "../../procedure/open-claims";
+import type { Connection } from "../../systems/connection";
+import { SIDES, type Side } from "../../systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
-import { adminKeyStore, type AdminKeyStore } from "./admin-key-store";
+import { adminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
 import { validateFileAgainst } from "./against-file";
-import { ConvexFailure } from "./api";
-import { convexAccess } from "./convex-access";
+import { ConvexFailure } from "../../systems/convex/api";
+import { convexAccess } from "../../systems/convex/access";
 import { explain } from "./explain";
 import { exportSnapshot } from "./export";
-import { importByCli, importSnapshot, type TargetContents } from "./import";
+import { importByCli, importSnapshot, type TargetContents } from "../../systems/convex/import";
 import { CLOSED_SUMMARY, closeRunningRuns, type ClosedRuns } from "./runs";
-import { dataFolder, openSide, type ConvexSurroundings } from "./sides";
+import { dataFolder, openSide, type ConvexDependencies } from "./sides";
 import { textAgainst, textContents, textProblems, textSnapshot } from "./text";
 
-export interface ConvexCommandSurroundings extends Surroundings, Pick<ConvexSurroundings, "access"> {
+export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** @default Vault's */
-  readonly keys?: (door: Door) => AdminKeyStore;
+  readonly keys?: (connection: Connection) => AdminKeyStore;
 }
 
 interface ExportFlags {
@@ -46,16 +48,13 @@ interface ImportFlags {
   readonly yes: boolean;
 }
 
-export function convexCommands(
-  environment: () => Environment,
-  surroundings: ConvexCommandSurroundings = {},
-): Command[] {
-  const { keys = adminKeyStore, access: open = convexAccess } = surroundings;
-  const run = framed(environment, surroundings, {
+export function convexCommands(environment: () => Environment, io: ConvexCommandDependencies = {}): Command[] {
+  const { keys = adminKeyStore, access: open = convexAccess } = io;
+  const run = createActionFactory(environment, io, {
     explain,
-    interrupt: { left: "Interrupted. Run the same command again: it resumes where that is possible." },
+    interrupt: { result: "Interrupted. Run the same command again: it resumes where that is possible." },
   });
-  const convexOf = ({ signal, say }: Task): ConvexSurroundings => ({ signal, say, access: surroundings.access });
+  const convexOf = ({ signal, say }: CommandContext): ConvexDependencies => ({ signal, say, access: io.access });
   const side = (flags: string, description: string): Option =>
     new Option(flags, description).choices(SIDES).makeOptionMandatory();
 
@@ -76,8 +75,8 @@ export function convexCommands(
     )
     .action(
       run(async (task, { from, out, withoutFiles }: ExportFlags) => {
-        const { env, door, progress, signal, now, answer } = task;
-        const { instance, cli } = await openSide(door, from, convexOf(task));
+        const { env, connection, progress, signal, now, printResult } = task;
+        const { instance, cli } = await openSide(connection, from, convexOf(task));
         await instance.version();
         const time = now()
           .toISOString()
@@ -86,12 +85,12 @@ export function convexCommands(
         await exportSnapshot(instance, cli, file, { includeFiles: !withoutFiles, progress, signal });
         const report = await validateSnapshot(file, { progress, signal, filesRequired: !withoutFiles });
         const { problems } = report;
-        answer(
+        printResult(
           { environment: env.name, side: from, ...report },
           () =>
             `${textSnapshot(report)}${problems.length > 0 ? `\nThe file was written, but is not sound:\n${textProblems(problems)}` : ""}`,
         );
-        return problems.length > 0 ? STATUS.notWell : STATUS.well;
+        return problems.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 
@@ -128,7 +127,7 @@ export function convexCommands(
     )
     .action(
       run(async (task, file: string, options: ImportFlags) => {
-        const { env, door, progress, signal, say, answer } = task;
+        const { env, connection, progress, signal, say, printResult } = task;
         const { to, yes } = options;
         const report = await validateSnapshot(file, {
           progress,
@@ -137,17 +136,17 @@ export function convexCommands(
           acceptMixedNumbers: options.acceptMixedNumbers,
         });
         if (report.problems.length > 0) {
-          answer(
+          printResult(
             { environment: env.name, side: to, imported: false, snapshot: report },
             () => `Nothing was imported: ${file} is not sound.\n${textProblems(report.problems)}`,
           );
-          return STATUS.notWell;
+          return EXIT.failed;
         }
-        const { instance, cli } = await openSide(door, to, convexOf(task));
+        const { instance, cli } = await openSide(connection, to, convexOf(task));
         await instance.version();
         const mayReplace = (contents: TargetContents): void => {
           if (!options.replaceEverything && (contents.tables.length > 0 || contents.hasFiles))
-            throw new Refusal(
+            throw new UserError(
               `Convex of ${to} at ${instance.access.address} is not empty, and an import replaces everything. ` +
                 `It has ${textContents(contents)}. ` +
                 `Nothing was changed. If all of it may be lost, add --replace-everything; to keep a copy first: ` +
@@ -155,18 +154,18 @@ export function convexCommands(
             );
         };
         const recordFolder = dataFolder(env, "imports");
-        const { imported, runs } = await claimed({ ...task, yes }, "import", async (ended) => ({
+        const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
             ? await importByCli(instance, cli, file, { mayReplace, progress })
             : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, say }),
           runs: options.leaveRuns ? undefined : await closeRunningRuns(instance),
         }));
-        const against = await validateFileAgainst(door, report, to, { ...convexOf(task), progress });
-        answer(
+        const against = await validateFileAgainst(connection, report, to, { ...convexOf(task), progress });
+        printResult(
           { environment: env.name, side: to, imported: true, ...(imported ? { import: imported } : {}), runs, against },
           () => [textAgainst(against, to), ...(runs ? [textRuns(runs)] : [])].join("\n"),
         );
-        return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? STATUS.notWell : STATUS.well;
+        return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 
@@ -183,10 +182,10 @@ export function convexCommands(
     )
     .action(
       run(async (task, { on, yes }: { readonly on: Side; readonly yes: boolean }) => {
-        const { instance } = await openSide(task.door, on, convexOf(task));
-        const runs = await claimed({ ...task, yes }, "import", () => closeRunningRuns(instance));
-        task.answer({ environment: task.env.name, side: on, ...runs }, () => textRuns(runs));
-        return runs.withoutId.length > 0 ? STATUS.notWell : STATUS.well;
+        const { instance } = await openSide(task.connection, on, convexOf(task));
+        const runs = await withClaim({ ...task, yes }, "import", () => closeRunningRuns(instance));
+        task.printResult({ environment: task.env.name, side: on, ...runs }, () => textRuns(runs));
+        return runs.withoutId.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 
@@ -207,25 +206,25 @@ export function convexCommands(
     )
     .action(
       run(async (task, { side: of, store, show }: AdminKeyFlags) => {
-        const { door, say, complain, write } = task;
+        const { connection, say, logError, write } = task;
         if (of === "legacy" && store)
           throw new Error(
             "legacy's key is not kept in Vault: it is made on its host (legacy.commands.convexAdminKey), or given in LEGACY_CONVEX_ADMIN_KEY; leave --store out",
           );
-        const found = of === "nomad" ? await keys(door).read() : undefined;
-        const access = await open(door, of);
+        const found = of === "nomad" ? await keys(connection).read() : undefined;
+        const access = await open(connection, of);
         const key = found?.key ?? (await access.adminKey());
         if (store && found && !found.stored) {
-          await keys(door).store(key);
-          say(`The admin key is stored in Vault now, at ${keys(door).path}.`);
+          await keys(connection).store(key);
+          say(`The admin key is stored in Vault now, at ${keys(connection).path}.`);
         } else if (found)
           say(
             found.stored
-              ? `The admin key is the one stored in Vault, at ${keys(door).path}${found.issued ? `, issued ${found.issued.toISOString()}` : ""}.`
+              ? `The admin key is the one stored in Vault, at ${keys(connection).path}${found.issued ? `, issued ${found.issued.toISOString()}` : ""}.`
               : "The admin key was computed from INSTANCE_SECRET. It is not stored in Vault; --store does that.",
           );
         if (show) write(key);
-        const { instance } = await openSide(door, of, {
+        const { instance } = await openSide(connection, of, {
           ...convexOf(task),
           access: () => ({ ...access, adminKey: async () => key }),
         });
@@ -235,15 +234,15 @@ export function convexCommands(
         });
         const whose = `key of instance ${key.split("|")[0]}`;
         if (tables instanceof Error) {
-          complain(
+          logError(
             `Convex of ${of} at ${access.address} refuses the ${whose}: ` +
               `it runs with another name or secret than the key was made from` +
               (of === "nomad" ? "; deploy it with the secret that is in Vault" : ""),
           );
-          return STATUS.notWell;
+          return EXIT.failed;
         }
         say(`Convex of ${of} at ${access.address} accepts the ${whose}, and has ${tables.length} tables.`);
-        return STATUS.well;
+        return EXIT.ok;
       }),
     );
   return [exportCommand, importCommand, closeRuns, adminKey];

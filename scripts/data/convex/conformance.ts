@@ -1,20 +1,20 @@
 /** What the platform asks of a Convex, one thing after the other, on an instance that was made for it and has nothing in it. */
 import { join } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
-import type { Variables } from "../../systems/credentials";
+import type { Variables } from "../../command/io";
 import { writeDataset } from "../dataset/write";
 import { diffSnapshots } from "../snapshot/diff";
 import { openSnapshot } from "../snapshot/open";
 import type { Problem, SnapshotReport } from "../snapshot/types";
 import { validateSnapshot } from "../snapshot/validate";
-import { computeAdminKey, parseInstanceSecret } from "./admin-key";
+import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 import { validateAgainst } from "./against";
-import { ConvexFailure } from "./api";
-import { convexCli } from "./cli";
-import type { ConvexAccess } from "./convex-access";
+import { ConvexFailure } from "../../systems/convex/api";
+import { convexCli } from "../../systems/convex/cli";
+import type { ConvexAccess } from "../../systems/convex/access";
 import { exportSnapshot } from "./export";
-import { importByCli, importSnapshot, targetContents } from "./import";
-import { ConvexInstance } from "./instance";
+import { importByCli, importSnapshot, targetContents } from "../../systems/convex/import";
+import { ConvexInstance } from "../../systems/convex/instance";
 
 /** Three parts of an upload, and every kind of value. */
 const DATASET = { seed: 20_261_223, bytes: 12 * 2 ** 20, files: 12 };

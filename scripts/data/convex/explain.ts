@@ -1,5 +1,5 @@
 /** Why something could not be asked or done, as a sentence with what helps. */
-import { told } from "../../../environments/errors";
+import { formatError } from "../../../environments/errors";
 import { Unreachable } from "../../systems/http";
 import { SshFailure } from "../../systems/ssh";
 
@@ -8,5 +8,5 @@ export function explain(error: unknown): string {
     return `${error.message}. Nothing answers there as it should: is it running, and is this machine in the tailnet? See: gvfx doctor, and for the lab: gvfx lab status`;
   if (error instanceof SshFailure)
     return `ssh: ${error.message}. See which key and which address the environment names; a lab that was made anew has new keys: npm run lab`;
-  return told(error);
+  return formatError(error);
 }

@@ -5,8 +5,8 @@ import { dirname } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress, type Progress } from "../../command/progress";
-import { CliFailure, type ConvexCli } from "./cli";
-import type { ConvexInstance } from "./instance";
+import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
+import type { ConvexInstance } from "../../systems/convex/instance";
 
 /** A backend makes one export at a time; an interrupted command's export ends by itself. */
 const BUSY_PATIENCE = Duration.minutes(30);

@@ -5,8 +5,8 @@
  * function, ingestion_runs:complete, with a summary that says who did it.
  */
 import type { Value } from "convex/values";
-import type { ConvexInstance } from "./instance";
-import { differingFields, type Fields } from "./values";
+import type { ConvexInstance } from "../../systems/convex/instance";
+import { differingFields, type Fields } from "../../systems/convex/values";
 
 export const RUNS_TABLE = "ingestion_runs";
 /** error_summary of a run that was closed. */

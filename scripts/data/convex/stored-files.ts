@@ -2,9 +2,9 @@
 import { silentProgress, type Progress } from "../../command/progress";
 import type { Problem, Snapshot } from "../snapshot/types";
 import type { ArtifactFiles, FetchedFile } from "./artifacts";
-import { ConvexFailure } from "./api";
-import type { ConvexInstance, StoredFile } from "./instance";
-import { parseExported } from "./values";
+import { ConvexFailure } from "../../systems/convex/api";
+import type { ConvexInstance, StoredFile } from "../../systems/convex/instance";
+import { parseExported } from "../../systems/convex/values";
 
 /** One after the other waits mostly for answers; more at once would only queue at the object store. */
 const CONCURRENCY = 4;

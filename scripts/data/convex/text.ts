@@ -1,7 +1,7 @@
 /** What data commands print of a running Convex. */
 import type { Problem, SnapshotReport } from "../snapshot/types";
 import type { AgainstReport } from "./against";
-import type { TargetContents } from "./import";
+import type { TargetContents } from "../../systems/convex/import";
 
 const number = (n: number): string => n.toLocaleString("en-US");
 

@@ -1,6 +1,6 @@
 /** What may follow a restore in place: back to the data before, the jobs started again, what was kept removed. */
-import { Refusal } from "../../command/frame";
-import { claimIfSeen } from "../../procedure/claimed";
+import { UserError } from "../../command/errors";
+import { claimOrConfirm } from "../../procedure/open-claims";
 import { runScript } from "../../systems/ssh";
 import { asOwner } from "./as-owner";
 import type { ActionContext } from "./command";
@@ -23,9 +23,9 @@ interface Confirmed {
   readonly takeOver?: string;
 }
 
-function unconfirmed({ env, complain }: ActionContext, confirm: string | undefined, consequence: string): boolean {
+function unconfirmed({ env, logError }: ActionContext, confirm: string | undefined, consequence: string): boolean {
   if (confirm === env.name) return false;
-  complain(
+  logError(
     `${consequence} Nothing was done; to do it, give the environment's name: --confirm ${env.name}${confirm === undefined ? "" : ` (not "${confirm}")`}`,
   );
   return true;
@@ -65,7 +65,7 @@ async function undo(context: ActionContext, run: RestoreRun): Promise<number> {
   const ran = (await jobs.facts())
     .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
     .map(({ id }) => id);
-  const claim = await claimIfSeen(context, "restore", RESTORE);
+  const claim = await claimOrConfirm(context, "restore", RESTORE);
   context.changing();
   let lines: string[];
   try {
@@ -80,10 +80,10 @@ async function undo(context: ActionContext, run: RestoreRun): Promise<number> {
     lines = await on(undoScript(volumesRoot, stampOf(now())));
   } catch (error) {
     const { restarted, advice } = await afterFailure(context, run, jobs, ran);
-    await (restarted ? claim?.abandon() : claim?.rest());
+    await (restarted ? claim?.abandon() : claim?.suspend());
     throw new Error(`${error instanceof Error ? error.message : String(error)}; ${advice}`, { cause: error });
   }
-  await startAll(context, jobs, DATA_JOBS).finally(() => claim?.rest(CONSISTENT));
+  await startAll(context, jobs, DATA_JOBS).finally(() => claim?.suspend(CONSISTENT));
   write([...lines, ...beforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
@@ -141,12 +141,12 @@ export async function startAction(context: ActionContext): Promise<number> {
   const facts = await jobs.facts();
   const misplaced = facts.find(({ id, node }) => DATA_JOBS.includes(id) && node && node !== env.dataPlane.node);
   if (misplaced)
-    throw new Refusal(
+    throw new UserError(
       `${misplaced.id} is still pinned to ${misplaced.node}, but the data node is ${env.dataPlane.node}. Nothing was started.\n` +
         `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
     );
   // It has no turn of its own on the node: a restore that is at work stops what this would start.
-  const claim = await claimIfSeen(context, "restore", RESTORE, false);
+  const claim = await claimOrConfirm(context, "restore", RESTORE, false);
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   context.changing();
   const ids = [...DATA_JOBS, ...APP_JOBS.filter((id) => stopped.includes(id))];
@@ -154,7 +154,7 @@ export async function startAction(context: ActionContext): Promise<number> {
     await startAll(context, jobs, ids);
   } catch (error) {
     // The operator has asked for the app to run, and a deploy may be what fixes it.
-    await (stopped.length > 0 ? claim?.rest({ deployable: ["data-plane", "app"] }) : claim?.abandon());
+    await (stopped.length > 0 ? claim?.suspend({ deployable: ["data-plane", "app"] }) : claim?.abandon());
     throw error;
   }
   await claim?.release();

@@ -22,7 +22,7 @@ const RUN_ID = /^[0-9a-f]{12}$/;
  * @throws Error that says whose turn it is, and how to take over; nothing was changed then
  */
 export async function asOwner<T>(
-  { env, access, now, complain }: Pick<ActionContext, "env" | "access" | "now" | "complain">,
+  { env, access, now, logError }: Pick<ActionContext, "env" | "access" | "now" | "logError">,
   node: string,
   takeOver: string | undefined,
   work: (run: RestoreRun) => Promise<T>,
@@ -54,7 +54,7 @@ export async function asOwner<T>(
     return await work(run);
   } finally {
     await on(node, releaseScript(run)).catch((error: unknown) =>
-      complain(
+      logError(
         `${node} could not be told that this run is over (${error instanceof Error ? error.message : String(error)}), ` +
           `so it refuses the next one; that one takes over with --take-over ${run.id}`,
       ),

@@ -1,26 +1,27 @@
 /** `gvfx data backups`, `gvfx data restore`, `gvfx data fingerprint`: what there is to restore, the restore with its proof, and the counts and hashes to compare it with. */
 import { join } from "node:path";
 import { Command, Option } from "commander";
-import { told } from "../../../environments/errors";
+import { formatError } from "../../../environments/errors";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
 import { gvfxFor } from "../../command/invocation";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { discardAction, startAction, undoAction } from "./after-actions";
 import { fingerprintAction } from "./fingerprint-action";
 import { listAction } from "./list-action";
 import { restoreAccess, type RestoreAccess } from "./restore-access";
 import { restoreAction, type RestoreOptions } from "./restore-action";
 
-export interface RestoreSurroundings extends Surroundings {
+export interface RestoreDependencies extends CommandIo {
   /** @default the environment's */
-  readonly access?: (door: Door) => RestoreAccess;
+  readonly access?: (connection: Connection) => RestoreAccess;
   /** Folder for reports, of which each environment has its own below. @default ".gvfx" */
   readonly reports?: string;
 }
 
 /** What every action works with. */
-export interface ActionContext extends Task {
+export interface ActionContext extends CommandContext {
   readonly access: RestoreAccess;
   /** Says that from here on something changes: an interrupt then is told as what it left. */
   readonly changing: () => void;
@@ -32,19 +33,20 @@ export interface ActionContext extends Task {
   readonly reports: string;
 }
 
-export function restoreCommands(environment: () => Environment, surroundings: RestoreSurroundings = {}): Command[] {
-  const { access = restoreAccess, reports = ".gvfx" } = surroundings;
+export function restoreCommands(environment: () => Environment, io: RestoreDependencies = {}): Command[] {
+  const { access = restoreAccess, reports = ".gvfx" } = io;
   let changed = false;
-  const run = framed(environment, surroundings, {
-    explain: (error, { signal }) => (signal.aborted && !changed ? "Interrupted; nothing was changed." : told(error)),
+  const run = createActionFactory(environment, io, {
+    explain: (error, { signal }) =>
+      signal.aborted && !changed ? "Interrupted; nothing was changed." : formatError(error),
     interrupt: {},
   });
   const act = <Flags>(action: (context: ActionContext, flags: Flags) => Promise<number>) =>
     run((task, flags: Flags) => {
-      const { env, door } = task;
+      const { env, connection } = task;
       changed = false;
       const more = {
-        access: access(door),
+        access: access(connection),
         changing: () => void (changed = true),
         gvfx: gvfxFor(env.name),
         reports: join(reports, env.name, "data", "restore"),

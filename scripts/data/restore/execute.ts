@@ -8,6 +8,7 @@ import { danglingReferences, serverProblems, type Fingerprint } from "./fingerpr
 import { NotProven, type FilesProof, type RestoreOperations } from "./operations";
 import { ELSEWHERE } from "./plan";
 import { APP_JOBS, discardCommand, inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
+import { Interrupted } from "../../command/errors";
 
 export interface StepRecord {
   readonly step: string;
@@ -45,8 +46,6 @@ export interface ExecuteOptions {
   /** Milliseconds that only grow. @default performance.now */
   readonly clock?: () => number;
 }
-
-class Interrupted extends Error {}
 
 export async function executePlan(
   plan: RestorePlan,

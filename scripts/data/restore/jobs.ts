@@ -4,7 +4,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { statefulDeadline } from "../../../constructs/jobs/stateful";
-import { until } from "../../procedure/until";
+import { pollUntil } from "../../command/poll";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 import { NomadOperator, type RegisteredJob } from "../../systems/nomad/operator";
 import type { Environment } from "../../../environments/schema";
@@ -151,7 +151,7 @@ export class NomadDataJobs implements DataJobs {
     problem: string,
     complaint: (seen: string) => string,
   ): Promise<void> {
-    const allocations = await until(() => this.allocations(id), done, {
+    const allocations = await pollUntil(() => this.allocations(id), done, {
       ms: within.milliseconds,
       everyMs: POLL.milliseconds,
     });

@@ -3,12 +3,13 @@ import { existsSync } from "node:fs";
 import { imageReference, type ImageLock, type ImageRole } from "../../../contracts/images";
 import { SECRETS } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { secretValue } from "../../systems/secrets";
 import type { SshTarget } from "../../systems/ssh";
-import { withoutCredentials, type Variables } from "../../systems/credentials";
+import { withoutCredentials } from "../../systems/credentials";
+import type { Variables } from "../../command/io";
 import { readImageLock } from "../../../environments/files";
-import { lockFileOf } from "../../deploy/images/lock";
+import { lockFileOf } from "../../systems/image-lock";
 import { gvfxFor } from "../../command/invocation";
 import { NomadDataJobs, type DataJobs } from "./jobs";
 import type { Repository } from "./repository";
@@ -31,14 +32,14 @@ export interface RestoreAccess {
   readonly sshVariables: Variables;
 }
 
-export function restoreAccess(door: Door): RestoreAccess {
-  const { env } = door;
+export function restoreAccess(connection: Connection): RestoreAccess {
+  const { env } = connection;
   const images = lockOf(env);
-  const secret = (field: string): Promise<string> => secretValue(door, field);
+  const secret = (field: string): Promise<string> => secretValue(connection, field);
   return {
     images,
     references: ROLES.map((role) => imageReference(env.images[role], images[role])),
-    machine: (node) => door.machine(node),
+    machine: (node) => connection.machine(node),
     async repository(from) {
       const image = imageReference(env.images.restic, images.restic);
       const key = await secret("BACKUP_KEY");
@@ -69,9 +70,9 @@ export function restoreAccess(door: Door): RestoreAccess {
       rootUser: await secret("MINIO_ROOT_USER"),
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
-    jobs: () => new NomadDataJobs(door.nomad("operator"), gvfxFor(env.name)),
+    jobs: () => new NomadDataJobs(connection.nomad("operator"), gvfxFor(env.name)),
     sshVariables: Object.fromEntries(
-      Object.entries(withoutCredentials(door.variables)).filter(
+      Object.entries(withoutCredentials(connection.variables)).filter(
         ([name]) => !SECRETS.some(({ field }) => field === name),
       ),
     ),

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
-import { STATUS } from "../../command/status";
-import { claimIfSeen } from "../../procedure/claimed";
+import { EXIT } from "../../command/exit-codes";
+import { claimOrConfirm } from "../../procedure/open-claims";
 import { CONSISTENT, RESTORE } from "./after-actions";
 import { asOwner } from "./as-owner";
 import type { ActionContext } from "./command";
@@ -48,12 +48,12 @@ export interface RestoreOptions {
 }
 
 export async function restoreAction(context: ActionContext, options: RestoreOptions): Promise<number> {
-  const { env, access, json, write, complain, gvfx, now } = context;
+  const { env, access, json, write, logError, gvfx, now } = context;
   const startedAt = now();
   const prepared = await prepare(context, options, startedAt);
   if ("problems" in prepared) {
     if (json) write(JSON.stringify({ environment: env.name, problems: prepared.problems }, null, 2));
-    else complain(textProblems(prepared.problems));
+    else logError(textProblems(prepared.problems));
     return 1;
   }
   const { plan, bytes } = prepared;
@@ -63,7 +63,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     return 0;
   }
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
-    complain(
+    logError(
       `This replaces the data of "${env.name}" with that of ${plan.request.point.time.toISOString()}. ` +
         `Nothing was changed; to do it: ` +
         `${inPlaceCommand(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
@@ -88,7 +88,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
       signal: context.signal,
       now,
     });
-    const claim = jobs && (await claimIfSeen(context, "restore", RESTORE));
+    const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE));
     context.changing();
     const done = await executePlan(plan, operations, {
       progress: context.progress,
@@ -100,13 +100,13 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     });
     // The restore is half done until the app is started again.
     const swapped = done.outcome === "done" || done.steps.at(-1)?.step === "start-jobs";
-    await (done.stands ? claim?.rest(swapped ? CONSISTENT : undefined) : claim?.abandon());
+    await (done.stands ? claim?.suspend(swapped ? CONSISTENT : undefined) : claim?.abandon());
     return done;
   });
   const report = restoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : textReport(report, files));
-  if (execution.outcome === "interrupted") return STATUS.interrupted;
+  if (execution.outcome === "interrupted") return EXIT.interrupted;
   if (execution.outcome === "failed") return 2;
   return execution.outcome === "done" && !isLate(report) ? 0 : 1;
 }

@@ -1,7 +1,6 @@
 /** A restore on real nodes: scripts by SSH, programs in the platform's own images. */
 import { quoted } from "../../../contracts/shell";
-import type { ImageLock } from "../../../contracts/images";
-import { imageReference } from "../../../contracts/images";
+import { type ImageLock, imageReference } from "../../../contracts/images";
 import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../contracts/backup";
 import { CONVEX_BUCKETS, JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
@@ -40,7 +39,7 @@ export interface RestoreSources {
   readonly objectstore: { readonly rootUser: string; readonly rootPassword: string };
 }
 
-export interface SshSurroundings {
+export interface SshDependencies {
   readonly env: Environment;
   readonly images: ImageLock;
   readonly plan: RestorePlan;
@@ -69,7 +68,7 @@ export function sshOperations({
   variables,
   signal,
   now = () => new Date(),
-}: SshSurroundings): RestoreOperations {
+}: SshDependencies): RestoreOperations {
   const { folder, request } = plan;
   const target = machine(request.target);
   const volumesRoot = folder.slice(0, folder.lastIndexOf("/"));

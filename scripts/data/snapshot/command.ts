@@ -1,19 +1,20 @@
 /** `gvfx data validate` and `gvfx data diff`: snapshots by themselves, against each other, and against a running Convex. */
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import { SIDES, type Side } from "../../worker/sources";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT } from "../../command/exit-codes";
+import { SIDES, type Side } from "../../systems/sides";
 import { diffFileAgainst, validateFileAgainst } from "../convex/against-file";
 import { explain } from "../convex/explain";
-import type { ConvexSurroundings } from "../convex/sides";
+import type { ConvexDependencies } from "../convex/sides";
 import { textAgainst, textProblems, textSnapshot } from "../convex/text";
 import { diffSnapshots } from "./diff";
 import { textDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";
 import { validateSnapshot } from "./validate";
 
-export interface SnapshotCommandSurroundings extends Surroundings, Pick<ConvexSurroundings, "access"> {}
+export interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
 
 interface ValidateFlags {
   readonly against?: Side;
@@ -22,23 +23,20 @@ interface ValidateFlags {
 }
 
 /** @param environment is read only where a running Convex is asked */
-export function snapshotCommands(
-  environment: () => Environment,
-  surroundings: SnapshotCommandSurroundings = {},
-): Command[] {
-  const run = framed(environment, surroundings, {
+export function snapshotCommands(environment: () => Environment, io: SnapshotCommandDependencies = {}): Command[] {
+  const run = createActionFactory(environment, io, {
     explain,
-    interrupt: { left: "Interrupted; nothing was changed." },
+    interrupt: { result: "Interrupted; nothing was changed." },
   });
-  const convexOf = ({ signal, say, progress }: Task) => ({ signal, say, progress, access: surroundings.access });
+  const convexOf = ({ signal, say, progress }: CommandContext) => ({ signal, say, progress, access: io.access });
   /** A file that was read and is bad is an answer, not a failure to get one. */
-  const read = async ({ answer }: Task, work: () => Promise<number>): Promise<number> => {
+  const read = async ({ printResult }: CommandContext, work: () => Promise<number>): Promise<number> => {
     try {
       return await work();
     } catch (error) {
       if (!(error instanceof SnapshotError) || !error.found) throw error;
-      answer({ path: error.path, problems: [error.problem] }, error.message);
-      return STATUS.notWell;
+      printResult({ path: error.path, problems: [error.problem] }, error.message);
+      return EXIT.failed;
     }
   };
   const against = (what: string): Option => new Option("--against <side>", what).choices(SIDES);
@@ -65,15 +63,15 @@ export function snapshotCommands(
           const convex = convexOf(task);
           const report = await validateSnapshot(file, { ...convex, filesRequired: !withoutFiles, acceptMixedNumbers });
           if (report.problems.length > 0 || side === undefined) {
-            task.answer(report, () => textValidated(textSnapshot(report), textProblems(report.problems), side));
-            return report.problems.length > 0 ? STATUS.notWell : STATUS.well;
+            task.printResult(report, () => textValidated(textSnapshot(report), textProblems(report.problems), side));
+            return report.problems.length > 0 ? EXIT.failed : EXIT.ok;
           }
-          const compared = await validateFileAgainst(task.door, report, side, convex);
-          task.answer(
+          const compared = await validateFileAgainst(task.connection, report, side, convex);
+          task.printResult(
             { ...report, against: { side, ...compared } },
             () => `${textSnapshot(report)}\n\n${textAgainst(compared, side)}`,
           );
-          return compared.problems.length > 0 ? STATUS.notWell : STATUS.well;
+          return compared.problems.length > 0 ? EXIT.failed : EXIT.ok;
         }),
       ),
     );
@@ -97,11 +95,11 @@ export function snapshotCommands(
           const diffs =
             side === undefined
               ? await diffSnapshots(file, other!, convexOf(task))
-              : await diffFileAgainst(task.door, file, side, convexOf(task));
-          task.answer({ first: file, second: other ?? side, tables: diffs }, () =>
+              : await diffFileAgainst(task.connection, file, side, convexOf(task));
+          task.printResult({ first: file, second: other ?? side, tables: diffs }, () =>
             textDiff(diffs, file, other ?? `Convex of ${side}`),
           );
-          return diffs.some(differs) ? STATUS.notWell : STATUS.well;
+          return diffs.some(differs) ? EXIT.failed : EXIT.ok;
         }),
       ),
     );

@@ -3,15 +3,17 @@ import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { synthesized, type Synthesized } from "../../systems/terraform/synthesized";
+import { synthesizeCached, type Synthesized } from "../../systems/terraform/synthesized";
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
 import { givenPlans } from "./given-plans";
 import { planFile, planned, withPlans, type Planner } from "./planned";
 import { diffComment, diffText, exitCodeOf, type Diff, type StackOutcome } from "./report";
-import { framed, type Surroundings } from "../../command/frame";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
 import { stacksNamed } from "../stack-names";
+import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
-export interface DiffSurroundings extends Surroundings {
+export interface DiffDependencies extends CommandIo {
   /** @default cdktf's, in the environment's output folder */
   readonly synthesize?: (env: Environment) => Promise<Synthesized>;
   /** @default Terraform's */
@@ -25,9 +27,12 @@ interface Flags {
   readonly from?: string;
 }
 
-export function diffCommand(environment: () => Environment, surroundings: DiffSurroundings = {}): Command {
-  const { synthesize = synthesized, planner = terraformPlanner } = surroundings;
-  return new Command("diff")
+export function diffCommand(environment: () => Environment, io: DiffDependencies = {}): Command {
+  const { synthesize = synthesizeCached, planner = terraformPlanner } = io;
+  return declareExitCodes(new Command("diff"), {
+    onError: EXIT.failed,
+    meanings: "0 no change, 2 changes, 1 a broken guardrail or a stack that could not be planned",
+  })
     .description(
       "what a deploy would do, in words: counts, memory, images, secrets, pairs; what would lose something is on top",
     )
@@ -50,17 +55,17 @@ export function diffCommand(environment: () => Environment, surroundings: DiffSu
         "Exit status: 0 no change, 2 changes, 1 when a guardrail is broken or a stack could not be planned.",
     )
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
-      )(async ({ env, answer }, names: readonly string[], { comment, revision, save, from }: Flags) => {
+        io,
+      )(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
         const diff = await diffOf(env, stacksNamed(names), {
           synthesize,
           planner: from === undefined ? planner(env) : givenPlans(from),
           save,
         });
         if (comment !== undefined) writeFileSync(comment, diffComment(diff, { revision }));
-        answer(diff, () => diffText(diff));
+        printResult(diff, () => diffText(diff));
         return exitCodeOf(diff);
       }),
     );

@@ -1,6 +1,7 @@
 /** What changes in a Nomad job, in words: "count 2 to 3", "memory 512 to 1024 MB". Pure; what has no words of its own is said by its path. */
 import { Duration } from "../../../contracts/units";
-import { counted, listed } from "../preview/words";
+import { listed } from "../preview/words";
+import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
 import { changedLeaves, type LeafChange } from "./leaves";
 import { isSecretName, withoutSecrets } from "./secrets";
@@ -224,7 +225,8 @@ export function effectOf(before: Json, after: Json): string | undefined {
   const { Canary: canaries = 0 } = (group.Update ?? {}) as { Canary?: number };
   if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run is the new version";
   if (onlyCount(before, after)) return "running copies are left as they are";
-  if (Number(canaries) > 0) return `${counted(Number(canaries), "canary", "canaries")} first, then one copy at a time`;
+  if (Number(canaries) > 0)
+    return `${pluralize(Number(canaries), "canary", "canaries")} first, then one copy at a time`;
   return after.Type === "system"
     ? "one node at a time"
     : "the running copy is stopped, then started anew: a short interruption";

@@ -1,5 +1,5 @@
 /** GitHub's Markdown: texts that stay what they are, and as much of them as a comment takes. Pure. */
-import { counted } from "../preview/words";
+import { pluralize } from "../../command/format";
 
 /** GitHub takes 65,536 characters, and an emoji is one. The rest is left for what a workflow adds. */
 export const LONGEST_COMMENT = 65_000;
@@ -37,7 +37,7 @@ export function fenced(lines: readonly string[], room: number): string[] {
  */
 export function fitting(lines: readonly string[], room: number, before = ""): string[] {
   if (lengthOf(lines.join("\n")) <= room) return [...lines];
-  const notice = (left: number): string => `${before}… and ${counted(left, "more line")}, too long for a comment`;
+  const notice = (left: number): string => `${before}… and ${pluralize(left, "more line")}, too long for a comment`;
   let length = lengthOf(notice(lines.length));
   const kept = lines.findIndex((line) => (length += lengthOf(line) + 1) > room);
   return [...lines.slice(0, kept), notice(lines.length - kept)];

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
-import type { SynthesizedStack } from "../preview/synthesized";
+import type { SynthesizedStack } from "../../systems/terraform/manifest";
 import type { StackId } from "../../systems/terraform/terraform";
 import { describePlan } from "./describe";
 import { failedPlan } from "./failed-plan";

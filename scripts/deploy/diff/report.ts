@@ -1,6 +1,7 @@
 /** The diff of an environment as a text for the terminal, and as a comment of a pull request. Pure. */
 import { gvfxFor } from "../../command/invocation";
-import { counted, listed } from "../preview/words";
+import { listed } from "../preview/words";
+import { pluralize } from "../../command/format";
 import type { DescribedChange, DescribedStack } from "./describe";
 import { escaped, fenced, fitting, lengthOf, LONGEST_COMMENT } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
@@ -82,7 +83,7 @@ function countsOf({ changes, outputs }: DescribedStack): string {
     const n = changes.filter((change) => change.action === action).length;
     return n === 0 ? [] : [`${n} ${VERBS[action]}`];
   });
-  const ofOutputs = outputs.length > 0 ? [counted(outputs.length, "output")] : [];
+  const ofOutputs = outputs.length > 0 ? [pluralize(outputs.length, "output")] : [];
   return [...counts, ...ofOutputs].join(", ") || "no change";
 }
 
@@ -103,7 +104,7 @@ export function diffText(diff: Diff): string {
   return [
     ...(dangers.length > 0
       ? [
-          `LOOK CLOSELY: ${counted(dangers.length, "change")} would destroy or lose something`,
+          `LOOK CLOSELY: ${pluralize(dangers.length, "change")} would destroy or lose something`,
           ...dangers.map((danger) => `  !! ${danger}`),
           "",
         ]

@@ -1,30 +1,35 @@
 /** `gvfx hcp`: HCP Terraform, or Terraform Enterprise, made ready for an environment. */
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { UnexpectedAnswer } from "../../systems/http";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
+import { UnexpectedResponse } from "../../systems/http";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { gvfxFor } from "../../command/invocation";
-import { counted } from "../preview/words";
+import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
-import { formerStates, leftFiles } from "./former-states";
+import { formerStates, leftFiles } from "../../systems/terraform/former-states";
 import { initializeHcp } from "./init";
 import { moveStates } from "./move";
-import { hostTokenVariable } from "./token";
+import { hostTokenVariable } from "../../systems/terraform/token";
 import { wantedWorkspaces, type HcpBackend } from "./wanted";
 
-export interface HcpSurroundings extends Surroundings {
+export interface HcpDependencies extends CommandIo {
   /** @default by TLS at the backend's host */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
 }
 
-export function hcpCommand(environment: () => Environment, surroundings: HcpSurroundings = {}): Command {
-  const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } =
-    surroundings;
-  const run = framed(environment, surroundings);
-  const command = new Command("hcp").description("HCP Terraform, where an environment keeps its states there");
+export function hcpCommand(environment: () => Environment, io: HcpDependencies = {}): Command {
+  const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } = io;
+  const run = createActionFactory(environment, io);
+  const command = declareExitCodes(new Command("hcp"), { onError: EXIT.failed }).description(
+    "HCP Terraform, where an environment keeps its states there",
+  );
   /** @param may what the token must be good for */
-  const login = ({ env, variables }: Task, may: string): { readonly backend: HcpBackend; readonly token: string } => {
+  const login = (
+    { env, variables }: CommandContext,
+    may: string,
+  ): { readonly backend: HcpBackend; readonly token: string } => {
     const { backend } = env;
     if (backend.kind !== "hcp")
       throw new Error(
@@ -37,8 +42,9 @@ export function hcpCommand(environment: () => Environment, surroundings: HcpSurr
       );
     return { backend, token };
   };
-  command
-    .command("init")
+  declareExitCodes(command.command("init"), {
+    meanings: "0 all is there, 1 variables are missing, 2 with --plan when something would be changed",
+  })
     .description(
       "make project and workspaces, share states in the direction of the stacks, let applies of foundation and data-plane make runs, give variables",
     )
@@ -71,9 +77,9 @@ export function hcpCommand(environment: () => Environment, surroundings: HcpSurr
         write(
           changes === 0
             ? "everything else is as it must be"
-            : `${counted(changes, "change")} ${plan ? "would be " : ""}made`,
+            : `${pluralize(changes, "change")} ${plan ? "would be " : ""}made`,
         );
-        return plan && changes > 0 ? 2 : missing.length > 0 ? STATUS.notWell : STATUS.well;
+        return plan && changes > 0 ? 2 : missing.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
   command
@@ -118,7 +124,7 @@ export function hcpCommand(environment: () => Environment, surroundings: HcpSurr
 
 function refusedTo({ organization }: HcpBackend): (error: unknown) => never {
   return (error) => {
-    if (error instanceof UnexpectedAnswer && [401, 403, 404].includes(error.status))
+    if (error instanceof UnexpectedResponse && [401, 403, 404].includes(error.status))
       throw new Error(
         `${error.message}: TFE_TOKEN is not one of ${organization}, or may not do this (it answers 404 to who may not see)`,
         { cause: error },

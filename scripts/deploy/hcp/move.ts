@@ -4,9 +4,10 @@ import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { parseJson } from "../../command/json";
-import { counted } from "../preview/words";
+import { pluralize } from "../../command/format";
 import { HcpRefusal, type HcpClient } from "../../systems/hcp";
-import { MOVED, type FormerState } from "./former-states";
+import { MOVED, type FormerState } from "../../systems/terraform/former-states";
+import { UserError } from "../../command/errors";
 
 const stateSchema = z.object({
   version: z.literal(4),
@@ -40,11 +41,11 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
   const looks = await Promise.all(
     states.map((former) =>
       look(former, `${workspacePrefix}-${former.stack}`, client, init).catch((error: unknown) =>
-        error instanceof Refused ? error : Promise.reject(error),
+        error instanceof UserError ? error : Promise.reject(error),
       ),
     ),
   );
-  const refused = looks.filter((one) => one instanceof Refused);
+  const refused = looks.filter((one) => one instanceof UserError);
   if (refused.length > 0) throw new Error(`nothing was moved:\n${refused.map(({ message }) => message).join("\n")}`);
   for (const { stack, file, workspace, id, text, state, there } of looks as Look[]) {
     if (there === undefined) {
@@ -63,11 +64,9 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
         );
     }
     renameSync(file, file + MOVED);
-    say(`${stack}: ${there ?? `${counted(state.resources.length, "resource")} moved to workspace ${workspace}`}`);
+    say(`${stack}: ${there ?? `${pluralize(state.resources.length, "resource")} moved to workspace ${workspace}`}`);
   }
 }
-
-class Refused extends Error {}
 
 async function look(
   former: FormerState,
@@ -79,16 +78,16 @@ async function look(
   const text = readFileSync(file, "utf8");
   const state = readState(text);
   if (!state)
-    throw new Refused(
+    throw new UserError(
       `${file} is no state that Terraform 1 writes.\n  Fix: put the backup beside it in its place, or take the file away`,
     );
   const lock = join(dirname(file), `.${basename(file)}.lock.info`);
   if (existsSync(lock))
-    throw new Refused(
+    throw new UserError(
       `${file} is locked: Terraform may be deploying with it.\n  Fix: wait until it has ended; where none runs, rm ${lock}`,
     );
   const id = (await client.workspace(workspace))?.id;
-  if (id === undefined) throw new Refused(`there is no workspace ${workspace}.\n  Fix: ${init}`);
+  if (id === undefined) throw new UserError(`there is no workspace ${workspace}.\n  Fix: ${init}`);
   const current = await client.state(id);
   return {
     ...former,
@@ -111,7 +110,7 @@ function compared(
   // Terraform's own migration begins a new lineage.
   if (current && sameContent(state, current)) return `workspace ${workspace} has it already`;
   if (current?.lineage !== state.lineage || current.serial === state.serial)
-    throw new Refused(
+    throw new UserError(
       `workspace ${workspace} has another state than ${file}, and neither is taken for the other's.\n` +
         `  Fix: where the workspace's is right, mv ${file} ${file}${MOVED}; ` +
         `where the file's is, delete the workspace in HCP Terraform, make it anew (${init}), and run this again`,

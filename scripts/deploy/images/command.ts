@@ -6,18 +6,20 @@ import { serviceUrl } from "../../../constructs/jobs/app-environment";
 import { IMAGE_ROLES, nodePlatform, type ImageRole, type LockedImage } from "../../../contracts/images";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { ownFile } from "../../command/invocation";
-import { rows } from "../../command/rows";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { resolveSourceFile } from "../../command/invocation";
+import { formatTable } from "../../command/format";
 import { Engine } from "../../systems/docker";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { RegistryClient, registryName } from "../../systems/registry";
 import { run as runProgram } from "../../systems/run";
-import { lockFileOf, updateLock } from "./lock";
+import { lockFileOf, updateLock } from "../../systems/image-lock";
 import { requirePlatform } from "./platform";
 import { pushImage, type PushOptions } from "./push";
 import { homeOf } from "./reference";
 import { revisionTag } from "./revision";
+import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 /** The app's own: role, and the name that images/build.mjs builds it under. */
 const APP: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
@@ -28,11 +30,11 @@ const APP: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
 type AppRole = keyof typeof APP;
 const APP_ROLES = Object.keys(APP) as AppRole[];
 
-export interface ImagesSurroundings extends Surroundings {
+export interface ImagesDependencies extends CommandIo {
   /** @default this machine's */
   readonly engine?: PushOptions["engine"];
   /** @default by TLS, with the operator's credentials for the environment's own registry */
-  readonly registry?: (door: Door, host: string) => ReturnType<PushOptions["registry"]>;
+  readonly registry?: (connection: Connection, host: string) => ReturnType<PushOptions["registry"]>;
   /** @default images/build.mjs */
   readonly build?: (args: readonly string[], say: (line: string) => void) => Promise<unknown>;
   /** @default the commit of the folder */
@@ -51,24 +53,25 @@ interface BuildFlags extends SourceFlags {
   readonly buildArg?: readonly string[];
 }
 
-export function imagesCommand(environment: () => Environment, surroundings: ImagesSurroundings = {}): Command {
+export function imagesCommand(environment: () => Environment, io: ImagesDependencies = {}): Command {
   const {
     engine = new Engine(),
     tagOf = revisionTag,
     wait = async (ms) => void (await pause(ms)),
     registry = operatorRegistry,
-    build = (args, onLine) => runProgram(process.execPath, [ownFile("images/build.mjs"), ...args], { onLine }),
-  } = surroundings;
-  const run = framed(environment, surroundings);
-  const push = ({ env, door, complain: say }: Task): PushOptions => ({
+    build = (args, onLine) =>
+      runProgram(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine }),
+  } = io;
+  const run = createActionFactory(environment, io);
+  const push = ({ env, connection, logError: say }: CommandContext): PushOptions => ({
     engine,
-    registry: (host) => registry(door, host),
+    registry: (host) => registry(connection, host),
     platform: nodePlatform(env),
     say,
     wait,
   });
 
-  const command = new Command("images").description(
+  const command = declareExitCodes(new Command("images"), { onError: EXIT.failed }).description(
     "the app's images from a commit to the registry, and the digests that a deploy takes",
   );
   const sourced = (of: Command): Command =>
@@ -78,7 +81,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
       .option("--allow-dirty", "accept uncommitted changes, and mark them in the tag", false);
 
   /** Pins the digests in the lock file, and says how to see what a deploy would change. */
-  const pin = ({ env, write }: Task, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
+  const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
     const file = lockFileOf(env);
     const changed = updateLock(file, entries);
     const pinned = [...entries].map(([role, { digest, source }]) => [
@@ -86,7 +89,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
       `${env.images[role]}@${digest}`,
       `(${source})${changed.includes(role) ? "" : ", as before"}`,
     ]);
-    write(rows(pinned).join("\n"));
+    write(formatTable(pinned).join("\n"));
     write(
       changed.length === 0
         ? `${file} has these digests already`
@@ -99,7 +102,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
     .option("--ca-file <file>", "authorities to trust while packages are downloaded, where a proxy signs TLS anew")
     .option("--build-arg <KEY=value...>", "TORCH=cpu, FONTS=system, another base, UV_SYNC_ARGS, UV_VERSION")
     .action(
-      run(async ({ env, write, complain, now }, given: BuildFlags) => {
+      run(async ({ env, write, logError, now }, given: BuildFlags) => {
         const { source, only = APP_ROLES, allowDirty, caFile, buildArg = [] } = given;
         const folder = absolute(source!);
         const tag = tagOf(folder, { allowDirty, now: now() });
@@ -112,7 +115,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
             ...(caFile === undefined ? [] : ["--ca-file", caFile]),
             ...buildArg.flatMap((arg) => ["--build-arg", arg]),
           ],
-          complain,
+          logError,
         );
         for (const role of only) {
           const { status, complaint } = await engine.call([
@@ -151,12 +154,12 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
     .argument("<role=tag...>", `for example postgres=17-bookworm; roles: ${IMAGE_ROLES.join(", ")}`)
     .action(
       run(async (task, given: readonly string[]) => {
-        const { env, door } = task;
+        const { env, connection } = task;
         const wanted = given.map((text) => wantedOf(text));
         const found = await Promise.all(
           wanted.map(async ({ role, tag }) => {
             const { host, repository } = homeOf(env.images[role]);
-            const client = registry(door, host);
+            const client = registry(connection, host);
             const digest = await client.digest(repository, tag);
             return { role, tag, digest, platforms: digest ? await client.platforms(repository, digest) : undefined };
           }),
@@ -206,7 +209,7 @@ export function imagesCommand(environment: () => Environment, surroundings: Imag
         const home = homeOf(origin);
         // By the platform's own digest where possible: the engine may hold another platform under the index's digest.
         // Where only the engine can log in to the origin, it selects the platform itself.
-        const platforms = await registry(task.door, home.host)
+        const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);
         if (platforms) requirePlatform(from, platforms.keys(), platform);
@@ -238,7 +241,7 @@ function wantedOf(text: string): { readonly role: ImageRole; readonly tag: strin
 }
 
 /** A password goes to the registry that it is for, and to no other. */
-function operatorRegistry({ env, credentials }: Door, host: string): RegistryClient {
+function operatorRegistry({ env, credentials }: Connection, host: string): RegistryClient {
   if (host !== registryName(env.images.registry.host)) return new RegistryClient(host);
   const { registry, registryCa: ca } = credentials();
   return new RegistryClient(host, ca === undefined ? {} : { ca }, registry);

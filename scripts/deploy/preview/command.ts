@@ -4,32 +4,34 @@ import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { imageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
 import { machineReport } from "./machine";
 import { previewPage } from "./page";
-import { readSynthesized } from "./synthesized";
+import { readSynthesized } from "../../systems/terraform/manifest";
 import { machineText, previewText, type TextOptions } from "./text";
+import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const PAGE = join("dist", "preview", "index.html");
 
 /** Narrower, the tables do not fit however they wrap; wider, the eye loses the line. */
 const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
-export interface PreviewSurroundings extends Surroundings {
+export interface PreviewDependencies extends CommandIo {
   /** @default the terminal's */
   readonly look?: TextOptions;
 }
 
-export function previewCommand(environment: () => Environment, surroundings: PreviewSurroundings = {}): Command {
-  const { look = terminalLook(), write = (text) => void process.stdout.write(text) } = surroundings;
-  return new Command("preview")
+export function previewCommand(environment: () => Environment, io: PreviewDependencies = {}): Command {
+  const { look = terminalLook(), write = (text) => void process.stdout.write(text) } = io;
+  return declareExitCodes(new Command("preview"), { onError: EXIT.failed })
     .description(
       "synthesizes and checks the stacks, prints what would be deployed, and writes it as a page with a drawing",
     )
-    .action(framed(environment, { ...surroundings, write })((task) => preview(task, look)));
+    .action(createActionFactory(environment, { ...io, write })((task) => preview(task, look)));
 }
 
-async function preview(task: Task, look: TextOptions): Promise<void> {
+async function preview(task: CommandContext, look: TextOptions): Promise<void> {
   // Wrong environments throw here, before anything is written.
   const environment = task.env;
   // Programs are asked while the stacks are synthesized.

@@ -5,8 +5,8 @@ import { fileOf } from "../../../environments/load";
 import { IN_CHECKOUT } from "../../../environments/place";
 import type { Environment } from "../../../environments/schema";
 import { GVFX, gvfxFor } from "../../command/invocation";
-import { hostTokenVariable } from "../hcp/token";
-import { counted } from "./words";
+import { hostTokenVariable } from "../../systems/terraform/token";
+import { pluralize } from "../../command/format";
 
 export interface MachineCheck {
   readonly name: string;
@@ -88,7 +88,7 @@ async function sshCheck(
   const { stdout, failure } = await run("ssh-add", ["-l"]);
   return failure
     ? { name, present: false, detail: `${purpose}, and the agent offers no key: ssh-add` }
-    : { name, present: true, detail: counted(stdout.trim().split("\n").length, "key") };
+    : { name, present: true, detail: pluralize(stdout.trim().split("\n").length, "key") };
 }
 
 interface Credential {

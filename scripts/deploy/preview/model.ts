@@ -11,8 +11,8 @@ import { jobModel, jobSpecs, type JobModel } from "./model/jobs";
 import { nodeModels, type NodeModel } from "./model/nodes";
 import { secretModels, type SecretPathModel } from "./model/secrets";
 import { stackModels, stackOfJob, type StackModel } from "./model/stacks";
-import type { SynthesizedStack } from "./synthesized";
-import { counted } from "./words";
+import type { SynthesizedStack } from "../../systems/terraform/manifest";
+import { pluralize } from "../../command/format";
 
 export interface PlatformModel {
   readonly environment: string;
@@ -48,7 +48,7 @@ export function platformModel(
     id: job.id,
     kind: "job",
     label: job.id,
-    detail: job.kind === "replicated" ? counted(job.count, "copy", "copies") : job.copies,
+    detail: job.kind === "replicated" ? pluralize(job.count, "copy", "copies") : job.copies,
   }));
   return {
     environment: environment.name,

@@ -4,7 +4,8 @@ import type { MachineReport } from "./machine";
 import type { PlatformModel } from "./model";
 import type { StackModel } from "./model/stacks";
 import { sentence, table } from "./text/table";
-import { counted, crossingLines, digest, listed, sharedByJobs, typesText } from "./words";
+import { crossingLines, digest, listed, sharedByJobs, typesText } from "./words";
+import { pluralize } from "../../command/format";
 
 export interface TextOptions {
   /** Columns of the terminal. @default 100 */
@@ -59,7 +60,7 @@ export function machineText(report: MachineReport, { width = 100, colour = false
   );
   const left = report.toFillIn.length
     ? [
-        paint("heading", `Still the worked example's, to be filled in: ${counted(report.toFillIn.length, "value")}`),
+        paint("heading", `Still the worked example's, to be filled in: ${pluralize(report.toFillIn.length, "value")}`),
         ...table(byPart(report.toFillIn), { width }),
         "",
       ]
@@ -101,9 +102,9 @@ function stackLines(model: PlatformModel, width: number): string[] {
 
 function stackFacts({ resources, kept, lookups, after }: StackModel): string {
   return [
-    counted(resources, "resource"),
+    pluralize(resources, "resource"),
     ...(kept ? [`${kept} protected from destruction`] : []),
-    ...(lookups ? [counted(lookups, "lookup")] : []),
+    ...(lookups ? [pluralize(lookups, "lookup")] : []),
     after.length ? `after ${listed(after)}` : "first",
   ].join(", ");
 }
@@ -143,7 +144,7 @@ function accessLines({ access }: PlatformModel, width: number): string[] {
     ...table([...groups, ...devices], { width }),
     "",
     ...table(grants, { width }),
-    ...sentence(`Everything else is denied; ${counted(access.tests, "test")} in the policy hold it to that.`, {
+    ...sentence(`Everything else is denied; ${pluralize(access.tests, "test")} in the policy hold it to that.`, {
       width,
     }),
   ];

@@ -2,11 +2,7 @@
 import type { PlatformModel } from "./model";
 import type { Crossing } from "./model/stacks";
 import { KEPT_TOGETHER } from "./text/table";
-
-/** "1 job", "8 jobs". */
-export function counted(n: number, singular: string, plural = `${singular}s`): string {
-  return `${n} ${n === 1 ? singular : plural}`;
-}
+import { pluralize } from "../../command/format";
 
 /** "a", "a and b", "a, b and c". */
 export function listed(items: readonly string[]): string {
@@ -31,25 +27,25 @@ export function digest(model: PlatformModel): DigestLine[] {
   return [
     {
       about: "stacks",
-      text: `${counted(resources, "resource")} in ${counted(model.stacks.length, "stack")}: ${model.stacks.map((stack) => stack.id).join(" → ")}`,
+      text: `${pluralize(resources, "resource")} in ${pluralize(model.stacks.length, "stack")}: ${model.stacks.map((stack) => stack.id).join(" → ")}`,
       attention: false,
     },
     {
       about: "jobs",
       text:
-        `${counted(model.jobs.length, "job")} on ${listed(apps)}; ` +
-        `${listed(witnesses)} votes and runs none (${counted(model.nodes.length, "voter")}, ` +
+        `${pluralize(model.jobs.length, "job")} on ${listed(apps)}; ` +
+        `${listed(witnesses)} votes and runs none (${pluralize(model.nodes.length, "voter")}, ` +
         `quorum ${Math.floor(model.nodes.length / 2) + 1})`,
       attention: false,
     },
     {
       about: "rules",
-      text: `${counted(model.rules.length, "rule")} held for ${counted(model.jobs.length, "job")}`,
+      text: `${pluralize(model.rules.length, "rule")} held for ${pluralize(model.jobs.length, "job")}`,
       attention: false,
     },
     {
       about: "secrets",
-      text: `${secrets.filter((secret) => secret.required).length} of ${counted(secrets.length, "secret")} must exist in Vault before a deploy; ${brought} are an operator's to bring`,
+      text: `${secrets.filter((secret) => secret.required).length} of ${pluralize(secrets.length, "secret")} must exist in Vault before a deploy; ${brought} are an operator's to bring`,
       attention: false,
     },
     {

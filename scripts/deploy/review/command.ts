@@ -6,13 +6,15 @@ import { otherBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { commentMarker, diffComment } from "../diff/report";
-import { framed, type Surroundings } from "../../command/frame";
-import { list } from "../../command/options";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { parseList } from "../../command/options";
 import { stacksNamed } from "../stack-names";
 import { decoded } from "../../../contracts/text-file";
 import { writeComment } from "../../systems/github";
 import { mergeDiffs, readDiff } from "./merge";
 import { touchedStacks } from "./touched";
+import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const GITHUB = "https://api.github.com";
 
@@ -23,9 +25,9 @@ interface CommentFlags {
   readonly absent: string;
 }
 
-export function reviewCommand(environment: () => Environment, surroundings: Surroundings = {}): Command {
-  const run = framed(environment, surroundings);
-  const command = new Command("review").description(
+export function reviewCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  const run = createActionFactory(environment, io);
+  const command = declareExitCodes(new Command("review"), { onError: EXIT.failed }).description(
     "for a pipeline: which stacks a change touches, and the one comment of its pull request",
   );
 
@@ -108,7 +110,7 @@ export function reviewCommand(environment: () => Environment, surroundings: Surr
 
 /** As a JSON list, or with commas between; none is none. */
 function listOf(text: string): string[] {
-  const names = text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : list(text);
+  const names = text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : parseList(text);
   stacksNamed(names);
   return names;
 }

@@ -2,15 +2,16 @@
 import { Command } from "commander";
 import { jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import { helpOf } from "../../systems/doors";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { commandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
-import { deadAllocations, deathText } from "./dead";
-import { explanation, failedDeployment } from "./explain";
+import { deadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
+import { formatFailedDeployment, failedDeployment } from "../../systems/nomad/failed-deployments";
 
-export function whyCommand(environment: () => Environment, surroundings: Surroundings = {}): Command {
-  return new Command("why")
+export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  return declareExitCodes(new Command("why"), { onError: EXIT.failed })
     .description(
       "say why the newest deployment of a job failed: version, allocation, events, and the check that had to pass; and which system job stays dead on a node",
     )
@@ -21,11 +22,11 @@ export function whyCommand(environment: () => Environment, surroundings: Surroun
         "Exit status: 0 when no newest deployment failed and no system job is dead, 1 when one is.",
     )
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
-      )(async ({ env, door, write }, jobs: readonly string[]) => {
-        const nomad = new NomadApi(door.nomad("reader"));
+        io,
+      )(async ({ env, connection, write }, jobs: readonly string[]) => {
+        const nomad = new NomadApi(connection.nomad("reader"));
         const asked = jobs.length > 0 ? jobs : jobsOf(env);
         const [deployments, deaths] = await Promise.all([
           Promise.all(asked.map((job) => failedDeployment(nomad, job))),
@@ -33,11 +34,11 @@ export function whyCommand(environment: () => Environment, surroundings: Surroun
         ]);
         const failures = deployments.filter((failure) => failure !== undefined);
         const dead = deaths.flat();
-        for (const failure of failures) write(explanation(failure, helpOf(env).allocation));
-        for (const death of dead) write(deathText(death, env.nomad.namespace));
-        if (failures.length + dead.length > 0) return STATUS.notWell;
+        for (const failure of failures) write(formatFailedDeployment(failure, commandHints(env).allocation));
+        for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
+        if (failures.length + dead.length > 0) return EXIT.failed;
         write("no job's newest deployment failed, and no system job is dead");
-        return STATUS.well;
+        return EXIT.ok;
       }),
     );
 }

@@ -2,10 +2,10 @@
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet, tailnetPolicy } from "../../../constructs/tailnet/policy";
-import type { Framed } from "../../command/frame";
-import { rows } from "../../command/rows";
-import { STATUS } from "../../command/status";
-import type { Door, Vantage } from "../../systems/door";
+import type { ActionFactory } from "../../systems/command-context";
+import { formatTable } from "../../command/format";
+import { EXIT } from "../../command/exit-codes";
+import type { Connection, ProbeHost } from "../../systems/connection";
 import { attemptsOf, type Attempt } from "./attempts";
 import { reachedFrom } from "./connections";
 
@@ -20,8 +20,8 @@ interface Seen {
 /** @param vantagesOf where to look from. @default what the environment's door has */
 export function registerAccess(
   drill: Command,
-  run: Framed,
-  vantagesOf: (door: Door) => readonly Vantage[] = (door) => door.vantages(),
+  run: ActionFactory,
+  vantagesOf: (connection: Connection) => readonly ProbeHost[] = (connection) => connection.probeHosts(),
 ): void {
   drill
     .command("access")
@@ -36,42 +36,42 @@ TCP alone: a denied UDP packet and one that nobody answers look the same.
 Exit status: 0 when everything was as the policy says, 1 when not.`,
     )
     .action(
-      run(async ({ env: given, door, say, answer, signal }) => {
+      run(async ({ env: given, connection, say, printResult, signal }) => {
         const env = onTailnet(given);
         const policy = tailnetPolicy(env);
         const machines = tailnetMachines(env);
-        const vantages = vantagesOf(door);
-        const looks = vantages.map((from) => ({ from, attempts: attemptsOf(policy, from, machines) }));
+        const probeHosts = vantagesOf(connection);
+        const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines) }));
         const first = await reachedBy(looks, signal);
         for (const { from, attempts } of looks) say(`${from.name}: ${attempts.length} connections tried`);
         // Hundreds at once make a small machine late; those that should have been open are asked again by themselves.
         const late = looks.map(({ from, attempts }) => ({
           from,
-          attempts: attempts.filter((it) => it.granted && !first.has(connection(from, it))),
+          attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
         }));
         const again = await reachedBy(late, signal);
         const all = looks.flatMap(({ from, attempts }) =>
           attempts.map((it): Seen => {
-            const key = connection(from, it);
+            const key = formatConnection(from, it);
             const reached = first.has(key) || again.has(key);
             return { from: from.name, to: it.to.name, port: it.port, granted: it.granted, reached };
           }),
         );
         const wrong = all.filter(({ granted, reached }) => granted !== reached);
-        answer({ connections: all }, () => told(all, wrong));
-        return wrong.length === 0 ? STATUS.well : STATUS.notWell;
+        printResult({ connections: all }, () => told(all, wrong));
+        return wrong.length === 0 ? EXIT.ok : EXIT.failed;
       }),
     );
 }
 
 interface Look {
-  readonly from: Vantage;
+  readonly from: ProbeHost;
   readonly attempts: readonly Attempt[];
 }
 
-const connection = (from: Vantage, { to, port }: Attempt): string => `${from.name} ${to.address}:${port}`;
+const formatConnection = (from: ProbeHost, { to, port }: Attempt): string => `${from.name} ${to.address}:${port}`;
 
-/** @returns each connection that came about, see `connection` */
+/** @returns each connection that came about, see `formatConnection` */
 async function reachedBy(looks: readonly Look[], signal: AbortSignal): Promise<ReadonlySet<string>> {
   const reached = await Promise.all(
     looks
@@ -102,10 +102,10 @@ function told(all: readonly Seen[], wrong: readonly Seen[]): string {
     "Closed: the policy there is not the platform's, or the machine does not run; see: gvfx doctor, gvfx deploy foundation",
   ];
   return [
-    ...rows([["from", "to", "ports that it reaches"], ...ways]),
+    ...formatTable([["from", "to", "ports that it reaches"], ...ways]),
     "",
     verdict,
-    ...rows(
+    ...formatTable(
       wrong.map((it) => [
         it.from,
         it.to,

@@ -1,5 +1,5 @@
 /** Opens connections from a machine, by what every machine has: bash and coreutils. */
-import type { Vantage } from "../../systems/door";
+import type { ProbeHost } from "../../systems/connection";
 
 /** A tailnet drops what it denies, and says nothing; a relayed connection takes up to a second. */
 const SILENT_AFTER_S = 3;
@@ -11,7 +11,7 @@ const AT_ONCE = 64;
  * @returns those that were reached
  */
 export async function reachedFrom(
-  { run, name }: Vantage,
+  { run, name }: ProbeHost,
   targets: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {

@@ -3,11 +3,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
-import type { Framed } from "../../command/frame";
-import { list, someOf, whole } from "../../command/options";
-import { STATUS } from "../../command/status";
-import { labOf } from "../../systems/doors";
-import { Interrupted } from "../scene";
+import type { ActionFactory } from "../../systems/command-context";
+import { parseList, parseSubset, parsePositiveInteger } from "../../command/options";
+import { EXIT } from "../../command/exit-codes";
+import { requireLab } from "../../systems/connect";
+import { Interrupted } from "../../command/errors";
 import { PAGE_WITHIN, recovered, runCell, wasSilent, WELL_WITHIN, type RecoveryResult } from "./cell";
 import { openRecovery } from "./lab";
 import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, sampleCells, type RecoveryCell } from "./table";
@@ -27,7 +27,7 @@ const DEFAULT_SEED = 1;
 const FOLDER = ".gvfx/lab/recovery";
 
 /** @param open the lab that is drilled. @default the lab of this machine */
-export function registerRecovery(drill: Command, run: Framed, open: typeof openRecovery = openRecovery): void {
+export function registerRecovery(drill: Command, run: ActionFactory, open: typeof openRecovery = openRecovery): void {
   drill
     .command("recovery")
     .description(
@@ -36,22 +36,22 @@ export function registerRecovery(drill: Command, run: Framed, open: typeof openR
     .option("--quick", "only twelve runs, each fault at its worst moment", false)
     .addOption(
       new Option("--seed <number>", "a sample with every fault once and every moment at least once")
-        .argParser(whole)
+        .argParser(parsePositiveInteger)
         .conflicts(["quick", "moments", "lasts"]),
     )
     .addOption(
       new Option("--faults <ids>", "some of the faults below")
-        .argParser(someOf("fault", FAULTS))
+        .argParser(parseSubset("fault", FAULTS))
         .default(FAULTS, "all"),
     )
     .addOption(
       new Option("--moments <ids>", "some of the moments below")
-        .argParser(someOf("moment", MOMENTS))
+        .argParser(parseSubset("moment", MOMENTS))
         .default(MOMENTS, "all"),
     )
     .addOption(
       new Option("--lasts <times>", "how long each fault lasts")
-        .argParser((text: string) => list(text).map((time) => Duration.parse(time)))
+        .argParser((text: string) => parseList(text).map((time) => Duration.parse(time)))
         .default(LASTS, LASTS.join(",")),
     )
     .option("--json", "for programs", false)
@@ -68,11 +68,11 @@ Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fau
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${FOLDER}.
-Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 when not; ${STATUS.interrupted} when it was interrupted.`,
+Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 when not; ${EXIT.interrupted} when it was interrupted.`,
     )
     .action(
-      run(async ({ env, answer, json, write, signal }, flags: RecoveryFlags, command: Command) => {
-        const lab = labOf(env);
+      run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
+        const lab = requireLab(env);
         const selected = ["quick", "faults", "moments", "lasts"].some(
           (name) => command.getOptionValueSource(name) === "cli",
         );
@@ -101,8 +101,8 @@ Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers ne
           await close();
         }
         const all = results.length === cells.length && results.every(recovered) && !results.some(wasSilent);
-        answer({ passed: all, seed, results }, () => `\n${recoveryTable(results)}`);
-        return signal.aborted ? STATUS.interrupted : all ? STATUS.well : STATUS.notWell;
+        printResult({ passed: all, seed, results }, () => `\n${recoveryTable(results)}`);
+        return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
       }),
     );
 }

@@ -7,7 +7,7 @@ import type { Broken } from "../../lab/break/ledger";
 import { startLoad } from "../../lab/load/generator";
 import { collectStatus } from "../../lab/status/collect";
 import { Engine } from "../../systems/docker";
-import { doorTo } from "../../systems/doors";
+import { connect } from "../../systems/connect";
 import { json, request } from "../../systems/http";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { NomadOperator } from "../../systems/nomad/operator";
@@ -40,9 +40,9 @@ export async function openRecovery(
   );
   const gateways = nodes.map((node) => published(node, env.ports.api));
   const breaker = labBreaker(env, lab, engine);
-  const token = await secretValue(doorTo(env), "API_TOKEN");
+  const token = await secretValue(connect(env), "API_TOKEN");
   const { scene, close, workers } = await openLabScene(env, lab, { signal, say });
-  const operator = new NomadOperator(doorTo(env).nomad("operator"));
+  const operator = new NomadOperator(connect(env).nomad("operator"));
   const versions = new Set<string>();
   let broken: readonly Broken[] = [];
 

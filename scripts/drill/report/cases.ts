@@ -1,6 +1,6 @@
 /** Each case: what was expected and found, and one timeline a repetition. */
 import { html, raw, type Html } from "../../deploy/preview/page/html";
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import { passed, type CaseRun } from "../result";
 import { mark } from "./glance";
 import { timelineHtml } from "./timeline";
@@ -44,7 +44,7 @@ function repetition(run: CaseRun, id: string): Html {
     return html`<figure class="broken"><figcaption><strong>Repetition ${nth}</strong>, ${instantText(startedAt)}: ${brokeOff}</figcaption>
 ${run.stretches.length > 0 ? timelineHtml(run, id) : ""}</figure>`;
   const held = expectations.filter((expectation) => expectation.held).length;
-  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${mark(passed(run))} ${held} of ${counted(expectations.length, "expectation")} held; ${recoveredMs === null ? "not well within its time" : `all well ${timeText(recoveredMs)} after the end of the fault`}. <span class="quiet">${instantText(startedAt)}</span></figcaption>
+  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${mark(passed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not well within its time" : `all well ${timeText(recoveredMs)} after the end of the fault`}. <span class="quiet">${instantText(startedAt)}</span></figcaption>
 ${timelineHtml(run, id)}
 ${details(run)}</figure>`;
 }
@@ -64,5 +64,5 @@ ${line("until one ran to stay", (policy) => timeOrNever(measures[policy].downFor
 ${line("workers started", (policy) => String(measures[policy].starts))}
 ${line("the first one ran on undisturbed", (policy) => (measures[policy].undisturbed ? "yes" : "no"))}
 </tbody></table></div>
-<p>${counted(ordersSent, "order")} came to the exchange; twice: ${orders} (the plain policy's workers: ${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. Ingestion runs that overlap: ${runs}. Rows written by two: ${rows}.</p></details>`;
+<p>${pluralize(ordersSent, "order")} came to the exchange; twice: ${orders} (the plain policy's workers: ${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. Ingestion runs that overlap: ${runs}. Rows written by two: ${rows}.</p></details>`;
 }

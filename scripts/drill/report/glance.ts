@@ -1,6 +1,6 @@
 /** The top of the report: the verdict, both policies in figures, and the table of all cases. */
 import { html, raw, type Html } from "../../deploy/preview/page/html";
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import { runsMissing, verdictOf, type CaseSummary, type Spread } from "../analysis-summary";
 import { passed, POLICIES, TICK_MS, type DrillReport, type Policy } from "../result";
 import { POLICY_WORDS, timeText } from "./words";
@@ -9,16 +9,16 @@ export function verdictTitle(report: DrillReport): string {
   const { runs, notRun } = report;
   const verdict = verdictOf(report);
   const broken = runs.filter(({ error }) => error !== null).length;
-  const again = report.brokeOff?.length ? ` (${counted(report.brokeOff.length, "run")} broke off before)` : "";
-  if (verdict === "held") return `Held: all expectations, in ${counted(runs.length, "run")}${again}`;
+  const again = report.brokeOff?.length ? ` (${pluralize(report.brokeOff.length, "run")} broke off before)` : "";
+  if (verdict === "held") return `Held: all expectations, in ${pluralize(runs.length, "run")}${again}`;
   if (verdict === "failed")
-    return `Failed: ${counted(runs.filter(({ error, expectations }) => error === null && expectations.some(({ held }) => !held)).length, "run")} of ${runs.length}`;
+    return `Failed: ${pluralize(runs.filter(({ error, expectations }) => error === null && expectations.some(({ held }) => !held)).length, "run")} of ${runs.length}`;
   if (runs.length === 0) return "Nothing was run";
   const left = runsMissing(report);
   const missing = [
-    ...(left > 0 ? [`${counted(left, "run")} still to do`] : []),
-    ...(broken > 0 ? [`${counted(broken, "run")} broke off`] : []),
-    ...(notRun.length > 0 ? [`${counted(notRun.length, "case")} not run`] : []),
+    ...(left > 0 ? [`${pluralize(left, "run")} still to do`] : []),
+    ...(broken > 0 ? [`${pluralize(broken, "run")} broke off`] : []),
+    ...(notRun.length > 0 ? [`${pluralize(notRun.length, "case")} not run`] : []),
   ];
   return `Held in what was run; ${missing.join(", ")}`;
 }
@@ -44,9 +44,9 @@ function policyCard(policy: Policy, { runs }: DrillReport): Html {
   const most = (of: (m: (typeof measures)[number]) => number): number => Math.max(...measures.map(of));
   return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${POLICY_WORDS[policy]}</p>
 <p class="figure${twice.length > 0 && !allowed ? " twice" : ""}">${timeText(most(({ overlapMs }) => overlapMs))}</p>
-<p class="of">longest time with two at once in a run, at most ${timeText(most(({ overlapAtMostMs }) => overlapAtMostMs))}; two ran in ${twice.length} of ${counted(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > SHOWN ? counted(where.length, "case") : where.join("; ")}` : ""}</p>
+<p class="of">longest time with two at once in a run, at most ${timeText(most(({ overlapAtMostMs }) => overlapAtMostMs))}; two ran in ${twice.length} of ${pluralize(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > SHOWN ? pluralize(where.length, "case") : where.join("; ")}` : ""}</p>
 <p class="figure second">${timeText(most(({ longestGapMs }) => longestGapMs))}</p>
-<p class="of">longest time with none; ${down === 0 ? "never down at the end of a run" : `down at the end of ${counted(down, "run")}`}</p></div>`;
+<p class="of">longest time with none; ${down === 0 ? "never down at the end of a run" : `down at the end of ${pluralize(down, "run")}`}</p></div>`;
 }
 
 const HEAD = ["case", "overlap: lease", "overlap: plain", "gap: lease", "gap: plain", "duplicates", "held"] as const;
@@ -83,8 +83,8 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   const found = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
   return html`<tr><th scope="row"><a href="#case-${caseId}">${title}</a></th>
 ${cell(1, time("lease", "overlapMs"))}${cell(2, time("plain", "overlapMs"))}${cell(3, time("lease", "longestGapMs"))}${cell(4, time("plain", "longestGapMs"))}
-${cell(5, measured === 0 ? nothing : html`<span class="${found > 0 ? "bad" : ""}">${found}</span><small>of ${counted(duplicates.ordersSent, "order")}${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`)}
-${cell(6, html`${mark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${counted(runs - measured, "run")} broke off</small>` : ""}`)}</tr>
+${cell(5, measured === 0 ? nothing : html`<span class="${found > 0 ? "bad" : ""}">${found}</span><small>of ${pluralize(duplicates.ordersSent, "order")}${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`)}
+${cell(6, html`${mark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} broke off</small>` : ""}`)}</tr>
 `;
 }
 

@@ -1,5 +1,5 @@
 /** The result of a drill, for docs/. */
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import { POLICIES, TICK_MS, type Policy } from "../result";
 import type { DrillRecord } from "./json";
 import { earlierText, instantText, shortCommit, timeText } from "./words";
@@ -15,7 +15,7 @@ export function drillSummary(record: DrillRecord): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);
   return [
-    `${instantText(createdAt)}, commit \`${shortCommit(commit)}\`, ${counted(machine.cores, "core")}, each case ${counted(settings.repetitions, "time")}: ${VERDICTS[record.verdict]}, in ${counted(runs, "run")} of ${counted(summary.length, "case")}${brokeOff.length > 0 ? `; ${counted(brokeOff.length, "run")} broke off before, and ${brokeOff.length === 1 ? "was" : "were"} begun again` : ""}. The worst of the repetitions, to one tick (${TICK_MS} ms) on each side; the worker is the lab's double.`,
+    `${instantText(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, each case ${pluralize(settings.repetitions, "time")}: ${VERDICTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} broke off before, and ${brokeOff.length === 1 ? "was" : "were"} begun again` : ""}. The worst of the repetitions, to one tick (${TICK_MS} ms) on each side; the worker is the lab's double.`,
     "",
     "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | held |",
     "|---|---|---|---|---|---|---|",
@@ -26,7 +26,7 @@ export function drillSummary(record: DrillRecord): string {
         ),
       );
       const twice = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
-      return `| ${escaped(title)} | ${times.join(" | ")} | ${measured > 0 ? `${twice} of ${counted(duplicates.ordersSent, "order")}` : "not measured"} | ${passed} of ${of} |`;
+      return `| ${escaped(title)} | ${times.join(" | ")} | ${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ${passed} of ${of} |`;
     }),
     ...earlier.flatMap((it) => ["", earlierText(it, (name) => `\`${name}\``)]),
     ...(notRun.length > 0 ? ["", "Not run:", "", ...notRun.map(({ title, why }) => `- ${title}: ${why}`)] : []),

@@ -2,7 +2,7 @@
 import { dataTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { Size } from "../../../contracts/units";
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import { runsMissing } from "../analysis-summary";
 import { FROZEN_AFTER_MS, TICK_MS, type DrillReport } from "../result";
 import { earlierText, instantText, POLICY_WORDS } from "./words";
@@ -69,7 +69,7 @@ export function notRunHtml(report: DrillReport): Html {
   const missing = runsMissing(report);
   const left =
     missing > 0
-      ? html`<p>${counted(missing, "repetition")} of the cases that were asked for ${missing === 1 ? "is" : "are"} missing: the drill ended before.</p>`
+      ? html`<p>${pluralize(missing, "repetition")} of the cases that were asked for ${missing === 1 ? "is" : "are"} missing: the drill ended before.</p>`
       : "";
   const again = brokeOffHtml(report);
   if (report.notRun.length === 0)
@@ -84,7 +84,7 @@ export function notRunHtml(report: DrillReport): Html {
 function brokeOffHtml({ brokeOff = [] }: DrillReport): Html | string {
   if (brokeOff.length === 0) return "";
   return html`<h3 class="above-table">Begun again</h3>
-<p>In ${counted(brokeOff.length, "run")} the drill itself broke off, which proves nothing; a later one stands for each.</p>
+<p>In ${pluralize(brokeOff.length, "run")} the drill itself broke off, which proves nothing; a later one stands for each.</p>
 ${dataTable(
   "broke-off",
   ["case", "begun", "why"],

@@ -1,5 +1,5 @@
 /** Times and names as the report writes them. */
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import type { EarlierRuns, Policy } from "../result";
 
 /** What each policy is, in a line. */
@@ -39,7 +39,7 @@ export function earlierText(
   const count = runs.reduce((sum, { repetitions }) => sum + repetitions.length, 0);
   const other = Object.entries(values).map(([name, value]) => `${code(name)} was ${value}`);
   return (
-    `${counted(count, "run")} ${count === 1 ? "is" : "are"} older, ` +
+    `${pluralize(count, "run")} ${count === 1 ? "is" : "are"} older, ` +
     `of commit ${code(shortCommit(commit))}${other.length > 0 ? `, when ${other.join(" and ")}, which decides none of their cases; those that it decides were run again` : ""}: ` +
     `${runs.map(({ caseId, repetitions }) => `${code(caseId)} (${repetitions.join(", ")})`).join(", ")}.`
   );

@@ -5,35 +5,35 @@ import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import { parseJson } from "../../command/json";
-import { SIDES, type Side } from "../../worker/sources";
-import type { Door } from "../../systems/door";
+import { SIDES, type Side } from "../../systems/sides";
+import type { Connection } from "../../systems/connection";
 import { sectionsOptions, smokeOptions } from "./options";
-import { performer, type AcceptanceSurroundings } from "./perform";
+import { performer, type AcceptanceDependencies } from "./perform";
 import { runAcceptance, type AcceptanceCheck } from "./result";
 import { baselineSchema, compared, measure, SHAPE, type Baseline, type Workload } from "./perf";
 import { sectionChecks, type SectionsExpected } from "./sections";
 import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
-export interface ChecksSurroundings extends AcceptanceSurroundings {
+export interface ChecksDependencies extends AcceptanceDependencies {
   /** @default the environment's */
-  readonly smoke?: (door: Door, side: Side, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
+  readonly smoke?: (connection: Connection, side: Side, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** @default the environment's */
-  readonly sections?: (door: Door, expected: SectionsExpected) => Promise<AcceptanceCheck[]>;
+  readonly sections?: (connection: Connection, expected: SectionsExpected) => Promise<AcceptanceCheck[]>;
   /** @default the environment's */
-  readonly workloads?: (door: Door, side: Side) => Promise<Workload[]>;
+  readonly workloads?: (connection: Connection, side: Side) => Promise<Workload[]>;
   /** File of the baseline. @default .gvfx/<environment>/perf-baseline.json */
   readonly baseline?: (env: Environment) => string;
 }
 
-export function acceptanceCommands(environment: () => Environment, surroundings: ChecksSurroundings = {}): Command[] {
+export function acceptanceCommands(environment: () => Environment, io: ChecksDependencies = {}): Command[] {
   const {
-    smoke = async (door, side, signal) => smokeChecks(await smokeOptions(door, side, signal)),
-    sections = async (door, expected) => sectionChecks(await sectionsOptions(door, expected)),
-  } = surroundings;
+    smoke = async (connection, side, signal) => smokeChecks(await smokeOptions(connection, side, signal)),
+    sections = async (connection, expected) => sectionChecks(await sectionsOptions(connection, expected)),
+  } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = (env) => join(".gvfx", env.name, "perf-baseline.json") } =
-    surroundings;
-  const perform = performer(environment, surroundings);
+    io;
+  const perform = performer(environment, io);
   return [
     new Command("smoke")
       .description(
@@ -47,8 +47,8 @@ export function acceptanceCommands(environment: () => Environment, surroundings:
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("smoke", async ({ door, signal }, { side }: { readonly side: Side }) => ({
-          checks: await runAcceptance(await smoke(door, side, signal), signal),
+        perform("smoke", async ({ connection, signal }, { side }: { readonly side: Side }) => ({
+          checks: await runAcceptance(await smoke(connection, side, signal), signal),
         })),
       ),
     new Command("sections")
@@ -57,8 +57,8 @@ export function acceptanceCommands(environment: () => Environment, surroundings:
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("sections", async ({ door, signal }, { expect }: { readonly expect: SectionsExpected }) => ({
-          checks: await runAcceptance(await sections(door, expect), signal),
+        perform("sections", async ({ connection, signal }, { expect }: { readonly expect: SectionsExpected }) => ({
+          checks: await runAcceptance(await sections(connection, expect), signal),
         })),
       ),
     new Command("perf")
@@ -69,10 +69,10 @@ export function acceptanceCommands(environment: () => Environment, surroundings:
       .addHelpText("after", HELP)
       .action(
         perform("perf", async (task, { side, record }: { readonly side: Side; readonly record: boolean }) => {
-          const { env, door, say, signal, now } = task;
+          const { env, connection, say, signal, now } = task;
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
-          const asked = await workloads(door, side);
+          const asked = await workloads(connection, side);
           const measured = await measure(asked, SHAPE, { now: () => performance.now(), signal, say });
           const own: Baseline = {
             version: 1,

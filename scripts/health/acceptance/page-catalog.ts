@@ -1,6 +1,6 @@
 /** Reads the market catalog that was built into the frontend. Its pages render in the browser, so their HTML names no pair. */
 import type { MarketCatalog, Section } from "../../../contracts/markets";
-import { fail, inconclusive, pass, type Outcome } from "../doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 
 const REBUILD = "the frontend's image has another catalog: build it with this environment's pairs";
 

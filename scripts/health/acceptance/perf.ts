@@ -1,6 +1,6 @@
 /** How fast a side answers, as ratios to a baseline that was measured before, on legacy say: figures of two machines compare, those of a number on paper do not. */
 import { z } from "zod";
-import { fail, inconclusive, pass } from "../doctor/check";
+import { fail, inconclusive, pass } from "../../command/outcome";
 import type { Performed } from "./perform";
 import type { Checked, Figure } from "./result";
 

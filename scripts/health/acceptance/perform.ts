@@ -1,12 +1,13 @@
 /** What every acceptance command does with its checks: report, exit status. */
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT } from "../../command/exit-codes";
 import { EXIT_CODES } from "../doctor/report";
 import { textAcceptance, writeAcceptance } from "./report";
 import { verdictOf, type AcceptanceResult } from "./result";
 
-export interface AcceptanceSurroundings extends Surroundings {
+export interface AcceptanceDependencies extends CommandIo {
   /** Writes the report. @returns the page's path. @default below .gvfx */
   readonly save?: (result: AcceptanceResult) => string;
 }
@@ -14,12 +15,12 @@ export interface AcceptanceSurroundings extends Surroundings {
 export type Performed = Pick<AcceptanceResult, "checks"> & Partial<Pick<AcceptanceResult, "figures" | "lanes">>;
 
 /** @returns what makes the action of a command of that name of what performs its checks */
-export function performer(environment: () => Environment, surroundings: AcceptanceSurroundings = {}) {
-  const { save = writeAcceptance } = surroundings;
-  const run = framed(environment, surroundings, { interrupt: {} });
-  return <Flags>(name: string, work: (task: Task, flags: Flags) => Promise<Performed>) =>
+export function performer(environment: () => Environment, io: AcceptanceDependencies = {}) {
+  const { save = writeAcceptance } = io;
+  const run = createActionFactory(environment, io, { interrupt: {} });
+  return <Flags>(name: string, work: (task: CommandContext, flags: Flags) => Promise<Performed>) =>
     run(async (task, flags: Flags) => {
-      const { env, now, answer, signal } = task;
+      const { env, now, printResult, signal } = task;
       const createdAt = now().toISOString();
       const { checks, figures = [], lanes = [] } = await work(task, flags);
       const verdict = verdictOf(checks);
@@ -34,7 +35,7 @@ export function performer(environment: () => Environment, surroundings: Acceptan
         lanes,
       };
       const report = save(result);
-      answer({ ...result, report }, () => `${textAcceptance(result)}\nReport: ${report}`);
-      return signal.aborted ? STATUS.interrupted : EXIT_CODES[verdict];
+      printResult({ ...result, report }, () => `${textAcceptance(result)}\nReport: ${report}`);
+      return signal.aborted ? EXIT.interrupted : EXIT_CODES[verdict];
     });
 }

@@ -1,7 +1,7 @@
 /** Results of an acceptance command: a text table, JSON, and one self-contained page. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Verdict } from "../doctor/check";
+import type { Verdict } from "../../command/outcome";
 import { documentPage } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { STYLE as BASE } from "../../deploy/preview/page/style";

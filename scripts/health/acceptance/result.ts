@@ -1,6 +1,6 @@
 /** What every acceptance command comes to: checks with a verdict each, figures, and who ran when. */
 import { setMaxListeners } from "node:events";
-import { inconclusive, pass, type Outcome, type Verdict } from "../doctor/check";
+import { inconclusive, pass, type Outcome, type Verdict } from "../../command/outcome";
 
 export interface AcceptanceCheck {
   /** Unique within its command, for programs that read the JSON. */

@@ -3,8 +3,8 @@ import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { json, request, type Answer } from "../../systems/http";
-import { fail, inconclusive, pass, type Outcome } from "../doctor/check";
+import { json, request, type HttpResponse } from "../../systems/http";
+import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import { checkPageCatalog, findScripts } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 
@@ -99,7 +99,7 @@ function candlesCheck(
 }
 
 /** Always asks Nomad's side, also while traffic goes to legacy: legacy has its own pages. */
-const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<Answer> =>
+const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
   request(url, {
     answerTimeout: ANSWER_TIMEOUT,
     signal,
@@ -176,7 +176,7 @@ async function route(
   );
 }
 
-function pairs(answer: Answer, section: Section, wanted: readonly string[]): Outcome {
+function pairs(answer: HttpResponse, section: Section, wanted: readonly string[]): Outcome {
   if (answer.status !== 200) return fail(`the list of ${section} answered ${answer.status}`, "see the log of the API");
   const read = pairsSchema.safeParse(json(answer, "the list of pairs"));
   if (!read.success)

@@ -6,11 +6,12 @@ import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { seconds } from "../../command/seconds";
-import { json, request, type Answer } from "../../systems/http";
+import { formatElapsed } from "../../command/format";
+import { json, request, type HttpResponse } from "../../systems/http";
 import type { MarketData } from "../../data/backfill/market-data";
-import { fail, inconclusive, pass, type Outcome } from "../doctor/check";
-import type { Side, WorkerState } from "../../worker/sources";
+import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
+import type { WorkerState } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import { listed, type AcceptanceCheck } from "./result";
 
 /** Reads go to Convex, which may be busy. The gateway waits as long for ordinary calls. */
@@ -201,7 +202,7 @@ const counted =
   };
 
 /** The gateway sends a read to the side that the header names, not to the side of its switch, and says which side answered. Legacy is asked directly. */
-async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<Answer> {
+async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
   const answer = await request(url, {
     answerTimeout: ANSWER_TIMEOUT,
     signal,
@@ -240,7 +241,7 @@ function together(outcomes: readonly (readonly [string, Outcome])[]): Outcome {
   };
 }
 
-function shaped(answer: Answer, path: string, shape: z.ZodType, found: (body: unknown) => string): Outcome {
+function shaped(answer: HttpResponse, path: string, shape: z.ZodType, found: (body: unknown) => string): Outcome {
   if (answer.status !== 200)
     return fail(
       `${path} answered ${answer.status}`,
@@ -271,7 +272,7 @@ function refused(answers: readonly (readonly [string, number])[]): Outcome {
       );
 }
 
-function paged({ status, headers, text }: Answer): Outcome {
+function paged({ status, headers, text }: HttpResponse): Outcome {
   if (status !== 200) return fail(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
     ? pass("a page")
@@ -327,7 +328,7 @@ async function alive(options: SmokeOptions, signal: AbortSignal): Promise<Outcom
   const before = await look();
   await options.wait(options.apart, signal);
   const after = await look();
-  if (after > before) return pass(`${pair} has rows that are ${seconds(after - before)} newer`);
+  if (after > before) return pass(`${pair} has rows that are ${formatElapsed(after - before)} newer`);
   return (await options.workerRuns())
     ? fail(
         `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,

@@ -1,20 +1,20 @@
 /** What is asked again and again to see how fast a side is: reads alone, so it may be run on a system that trades. */
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { Duration } from "../../../contracts/units";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { request } from "../../systems/http";
 import { apiAddresses, apiToken } from "../../data/backfill/backfill-access";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import { frontendAddresses } from "./options";
 import type { Workload } from "./perf";
 
 const ANSWER_TIMEOUT = Duration.seconds(15);
 
 /** By the first gateway of the side; the app's scripts go to one address too. @throws Error when the lab is not up, or a credential is missing */
-export async function perfWorkloads(door: Door, side: Side): Promise<Workload[]> {
-  const { env } = door;
-  const token = await apiToken(door, side);
-  const [[api], [frontend]] = [apiAddresses(door, side), frontendAddresses(door, side)];
+export async function perfWorkloads(connection: Connection, side: Side): Promise<Workload[]> {
+  const { env } = connection;
+  const token = await apiToken(connection, side);
+  const [[api], [frontend]] = [apiAddresses(connection, side), frontendAddresses(connection, side)];
   const pair = env.markets.crypto[0];
   const get = (id: string, title: string, url: string, headers: Readonly<Record<string, string>> = {}): Workload => ({
     id,

@@ -4,18 +4,20 @@ import { z } from "zod";
 import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
-import { framed, Refusal, type Surroundings } from "../../command/frame";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { UserError } from "../../command/errors";
 import { gvfxFor } from "../../command/invocation";
 import { parseJson } from "../../command/json";
-import { STATUS } from "../../command/status";
-import type { Door } from "../../systems/door";
+import { EXIT } from "../../command/exit-codes";
+import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
 import { runningTasks } from "../inside/tasks";
 
-export interface AlertsSurroundings extends Surroundings {
+export interface AlertsDependencies extends CommandIo {
   /** @default the environment's Nomad */
-  readonly nomad?: (door: Door) => Pick<NomadClient, "allocations">;
+  readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations">;
   /** @default SSH */
   readonly script?: typeof runScript;
 }
@@ -29,8 +31,8 @@ const resultSchema = z.object({
 /** Runs in the guardian's container: the route accepts requests from loopback only. */
 const REQUEST = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
 
-export function alertsCommand(environment: () => Environment, surroundings: AlertsSurroundings = {}): Command {
-  const { nomad = (door) => new NomadClient(door.nomad("reader")), script = runScript } = surroundings;
+export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
+  const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
   const alerts = new Command("alerts").description("check that alerts reach you");
   alerts
     .command("test")
@@ -43,24 +45,26 @@ NOMAD_TOKEN (the reader's is enough) finds the guardian; the SSH agent's key ope
 Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test could not run.`,
     )
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
-      )(async ({ env, door, answer }) => {
+        io,
+      )(async ({ env, connection, printResult }) => {
         const gvfx = gvfxFor(env.name);
-        const [task] = runningTasks(await nomad(door).allocations(), env.nodes, JOBS.guardian);
+        const [task] = runningTasks(await nomad(connection).allocations(), env.nodes, JOBS.guardian);
         if (!task)
-          throw new Refusal(`${JOBS.guardian} is not running, so no outage is reported.\nFix: ${gvfx} deploy cutover`);
+          throw new UserError(
+            `${JOBS.guardian} is not running, so no outage is reported.\nFix: ${gvfx} deploy cutover`,
+          );
         const command = ["docker", "exec", task.container, "bun", "-e", REQUEST].map(quoted).join(" ");
-        const output = await script(door.machine(task.node.name), `${command}\n`);
+        const output = await script(connection.machine(task.node.name), `${command}\n`);
         const result = resultSchema.safeParse(parseJson(output.join(""))).data;
         if (!result)
           throw new Error(
             `The deployed guardian does not support test alerts, so none was sent.\nFix: ${gvfx} deploy cutover`,
           );
         const passed = result.alertError === null && result.heartbeatError === null;
-        answer({ passed, ...result }, formatResult(result, gvfx));
-        return passed ? STATUS.well : STATUS.notWell;
+        printResult({ passed, ...result }, formatResult(result, gvfx));
+        return passed ? EXIT.ok : EXIT.failed;
       }),
     );
   return alerts;

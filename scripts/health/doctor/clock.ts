@@ -1,7 +1,7 @@
 /** Whether another clock is near enough, given how well it was read. */
 import type { Duration } from "../../../contracts/units";
 import type { ClockOffset } from "../../systems/http";
-import { fail, inconclusive, pass, type Outcome } from "./check";
+import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 
 /**
  * @param limit still right

@@ -4,9 +4,11 @@ import { Duration } from "../../../contracts/units";
 import { documentationValues, leadsNowhere } from "../../../environments/documentation";
 import { fileOf, loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import { fail, type Check } from "./check";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import type { Check } from "./check";
+import { fail } from "../../command/outcome";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
 import { imageChecks } from "./checks/images";
@@ -26,7 +28,7 @@ import { bounded, runChecks, worst } from "./runner";
 const RUN_LIMIT = Duration.seconds(60);
 
 /** What the command depends on. */
-export interface DoctorSurroundings extends Surroundings {
+export interface DoctorDependencies extends CommandIo {
   /** @default the environment that GVFX_ENV names */
   readonly environment?: () => Environment;
   /** Values that are still to be filled in. @default those left from the worked example */
@@ -68,7 +70,7 @@ function unfilled(env: Environment, values: ReturnType<typeof documentationValue
   }));
 }
 
-export function doctorCommand(surroundings: DoctorSurroundings = {}): Command {
+export function doctorCommand(io: DoctorDependencies = {}): Command {
   const {
     environment = () => loadEnvironment(process.env.GVFX_ENV),
     toFillIn = documentationValues,
@@ -76,17 +78,17 @@ export function doctorCommand(surroundings: DoctorSurroundings = {}): Command {
     write = (text) => void process.stdout.write(text),
     terminal = process.stdout.isTTY,
     limit = RUN_LIMIT,
-  } = surroundings;
-  return new Command("doctor")
+  } = io;
+  return declareExitCodes(new Command("doctor"), { onError: EXIT.failed })
     .description(
       "check, before foundation is deployed, that nodes, Consul, Vault, registry and tailnet answer as the environment says",
     )
     .option("--json", "print the results as JSON", false)
     .addHelpText("after", HELP)
     .action(
-      framed(environment, surroundings, { interrupt: {} })(async ({ door, variables, json, signal }) => {
-        const { env } = door;
-        const credentials = door.credentials();
+      createActionFactory(environment, io, { interrupt: {} })(async ({ connection, variables, json, signal }) => {
+        const { env } = connection;
+        const credentials = connection.credentials();
         const left = toFillIn(env);
         const nowhere = leadsNowhere(left);
         const checks = nowhere ? unfilled(env, left) : allChecks(env);
@@ -99,15 +101,15 @@ export function doctorCommand(surroundings: DoctorSurroundings = {}): Command {
               signal: run.signal,
               apis,
               sshVariables: withoutCredentials(variables),
-              identityFile: nowhere ? undefined : door.identityFile(),
-              reach: door.reach,
+              identityFile: nowhere ? undefined : connection.identityFile(),
+              reach: connection.reach,
             }),
             { signal: run.signal, onResult: progress.onResult },
           );
           await progress.done();
           const results = seen.map((result) => redacted(result, secretsOf(credentials)));
           write((json ? jsonReport : textReport)(env.name, results, nowhere ? [] : notChecked(env)));
-          return signal.aborted ? STATUS.interrupted : EXIT_CODES[worst(results)];
+          return signal.aborted ? EXIT.interrupted : EXIT_CODES[worst(results)];
         } finally {
           run.release();
         }

@@ -1,5 +1,6 @@
 /** Results for people and for programs. */
-import type { NotChecked, Verdict } from "./check";
+import type { NotChecked } from "./check";
+import type { Verdict } from "../../command/outcome";
 import { worst, type Result } from "./runner";
 
 const MARKS: Readonly<Record<Verdict, string>> = { pass: "✓ pass", fail: "✗ fail", inconclusive: "? inconclusive" };

@@ -1,7 +1,8 @@
 /** Runs every check at once, within a bound. */
 import { setMaxListeners } from "node:events";
 import type { Duration } from "../../../contracts/units";
-import { inconclusive, type Check, type Outcome, type Verdict } from "./check";
+import type { Check } from "./check";
+import { inconclusive, type Outcome, type Verdict } from "../../command/outcome";
 import type { DoctorContext } from "./context";
 
 export interface Result {

@@ -1,8 +1,8 @@
 /** `gvfx status --since`: what happened, a line each. */
 import type { Environment } from "../../../environments/schema";
-import { rows } from "../../command/rows";
+import { formatTable } from "../../command/format";
 import { span } from "../status/report";
-import type { Happening } from "./happenings";
+import type { HistoryEvent } from "./events";
 
 /** What one reads at three in the morning. */
 const LINES = 10;
@@ -12,7 +12,7 @@ const MOST_JOBS = 3;
 
 export function historyText(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
-  all: readonly Happening[],
+  all: readonly HistoryEvent[],
   since: Date,
   now: Date,
   missing: readonly string[] = [],
@@ -26,7 +26,7 @@ export function historyText(
   return [
     head,
     ...(more > 0 ? [`  ${more} earlier: --json has them`] : []),
-    ...rows(all.slice(-LINES).map((it) => [moment(it.at), few(it.who), wordsOf(it, now.getTime())])),
+    ...formatTable(all.slice(-LINES).map((it) => [moment(it.at), few(it.who), wordsOf(it, now.getTime())])),
     ...(all.some(({ what }) => what === "away")
       ? [
           `A lost node is noticed up to ${nomad.minHeartbeatTtl.times(2).plus(nomad.heartbeatGrace)} late: so much longer it and its jobs were away.`,
@@ -41,7 +41,7 @@ function few(who: string): string {
   return jobs.length > MOST_JOBS ? `${jobs.length} jobs` : who;
 }
 
-function wordsOf({ at, until, what, then }: Happening, now: number): string {
+function wordsOf({ at, until, what, then }: HistoryEvent, now: number): string {
   const lasted = until === undefined ? `for ${span(now - at)}, and still` : `for ${span(until - at)}`;
   switch (what) {
     case "away":

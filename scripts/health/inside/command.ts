@@ -2,23 +2,24 @@
 import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings } from "../../command/frame";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
 import { gvfxFor } from "../../command/invocation";
-import { STATUS } from "../../command/status";
-import type { Door } from "../../systems/door";
+import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
-import { attached, runScript, type SshTarget } from "../../systems/ssh";
+import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
 import { jobLogs } from "./job-logs";
 import { lineCount } from "./options";
 import { chosen, jobNamed, runningTasks } from "./tasks";
 
 const UNITS = ["nomad", "consul", "docker", "ssh"] as const;
 
-export interface InsideSurroundings extends Surroundings {
+export interface InsideDependencies extends CommandIo {
   /** @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
   /** @default Nomad, by the environment's own door */
-  readonly nomad?: (door: Door) => Pick<NomadClient, "allocations" | "taskLog">;
+  readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations" | "taskLog">;
   /** Runs a shell script on a node, and gives each line of it. @default by SSH */
   readonly script?: (
     node: SshTarget,
@@ -39,14 +40,14 @@ interface LogFlags {
 const CREDENTIALS =
   "\nNOMAD_TOKEN (the reader's is enough) finds where a job runs; the SSH agent's key opens the node, as for a deploy. The lab needs neither.";
 
-export function insideCommands(environment: () => Environment, surroundings: InsideSurroundings = {}): Command[] {
+export function insideCommands(environment: () => Environment, io: InsideDependencies = {}): Command[] {
   const {
     terminal = Boolean(process.stdin.isTTY && process.stdout.isTTY),
-    nomad = (door) => new NomadClient(door.nomad("reader")),
+    nomad = (connection) => new NomadClient(connection.nomad("reader")),
     script = (node, text, onLine, signal) => runScript(node, text, { onLine, signal }),
-    attach = (node, command, interactive) => attached(node, command, { terminal: interactive }),
-  } = surroundings;
-  const run = framed(environment, surroundings);
+    attach = (node, command, interactive) => runInteractive(node, command, { terminal: interactive }),
+  } = io;
+  const run = createActionFactory(environment, io);
   const logs = new Command("logs")
     .description("logs of a job or a node; for a job also those of its last failed allocation")
     .argument("<job|node>", "for example gvfx-api, server-1")
@@ -56,13 +57,13 @@ export function insideCommands(environment: () => Environment, surroundings: Ins
     .addHelpText("after", CREDENTIALS)
     .action(
       run(
-        async ({ env, door, write, signal }, name: string, { follow, tail, unit }: LogFlags) => {
+        async ({ env, connection, write, signal }, name: string, { follow, tail, unit }: LogFlags) => {
           const status = `${gvfxFor(env.name)} status`;
           const place = placeOf(env, name);
           let silent = false;
           // A node that cannot be reached does not hide the logs of the others.
           const on = (node: string, command: readonly string[], onLine: (line: string) => void) =>
-            script(door.machine(node), whileConnected(command), onLine, signal).catch((error: Error) => {
+            script(connection.machine(node), whileConnected(command), onLine, signal).catch((error: Error) => {
               if (signal.aborted) return;
               write(`${node} could not be read: ${error.message}; see whether it is there: ${status}`);
               silent = true;
@@ -75,20 +76,20 @@ export function insideCommands(environment: () => Environment, surroundings: Ins
               place.job,
               { follow, tail },
               {
-                client: nomad(door),
+                client: nomad(connection),
                 nodes: env.nodes,
                 write,
                 docker: ({ name: node }, args, onLine) => on(node, ["docker", ...args], onLine),
                 status,
               },
             );
-          return silent ? STATUS.notWell : STATUS.well;
+          return silent ? EXIT.failed : EXIT.ok;
         },
         { interrupt: {} },
       ),
     );
 
-  const exec = new Command("exec")
+  const exec = declareExitCodes(new Command("exec"), { meanings: "that of the command which was run" })
     .description("run a command in a job's container or on a node; its exit status is this one's")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .argument("<command...>", "after --, for example: -- sh")
@@ -98,17 +99,17 @@ export function insideCommands(environment: () => Environment, surroundings: Ins
     .action(
       run(
         async (
-          { env, door },
+          { env, connection },
           name: string,
           command: string[],
           choice: { readonly node?: string; readonly task?: string },
         ) => {
           const place = placeOf(env, name);
-          if ("node" in place) return attach(door.machine(place.node), command, terminal);
-          const tasks = runningTasks(await nomad(door).allocations(), env.nodes, place.job);
+          if ("node" in place) return attach(connection.machine(place.node), command, terminal);
+          const tasks = runningTasks(await nomad(connection).allocations(), env.nodes, place.job);
           const { node, container } = chosen(tasks, choice, place.job, `${gvfxFor(env.name)} status`);
           const inside = ["docker", "exec", terminal ? "-it" : "-i", container, ...command];
-          return attach(door.machine(node.name), inside, terminal);
+          return attach(connection.machine(node.name), inside, terminal);
         },
       ),
     );

@@ -1,7 +1,7 @@
 /** Which allocations Consul's checks call unhealthy. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, request, UnexpectedAnswer } from "../../systems/http";
+import { json, request, UnexpectedResponse } from "../../systems/http";
 
 const checksSchema = z.array(z.object({ ServiceID: z.string(), Status: z.string() }));
 /** The service id by which Nomad registers an allocation's service. */
@@ -25,7 +25,7 @@ export async function failingAllocations(address: string, { token, caPem }: Cons
         headers: token ? { "x-consul-token": token } : {},
         answerTimeout: ANSWER_TIMEOUT,
       });
-      if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
       return checksSchema.parse(json(answer, what));
     }),
   );

@@ -1,7 +1,7 @@
 /** Claims as `status` reads, judges and prints them. */
-import { claimsOf } from "../../procedure/claimed";
-import { textClaim, type ClaimStatus } from "../../procedure/claims";
-import type { Door, Help } from "../../systems/door";
+import { openClaims } from "../../procedure/open-claims";
+import { formatClaim, type ClaimStatus } from "../../procedure/claims";
+import type { Connection, CommandHints } from "../../systems/connection";
 import { seen } from "./look";
 import type { Problem, Seen } from "./report";
 
@@ -11,20 +11,20 @@ export interface ClaimsSeen {
   readonly ledgerError?: string;
 }
 
-export async function readClaims(door: Door): Promise<ClaimsSeen> {
+export async function readClaims(connection: Connection): Promise<ClaimsSeen> {
   let ledgerError: string | undefined;
-  const asReader = { ...door, nomad: () => door.nomad("reader") };
-  const claims = await seen(() => claimsOf(asReader, (line) => (ledgerError = line)).inspect());
+  const asReader = { ...connection, nomad: () => connection.nomad("reader") };
+  const claims = await seen(() => openClaims(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 
-export function claimProblems(claims: ClaimsSeen["claims"], help: Help): Problem[] {
+export function claimProblems(claims: ClaimsSeen["claims"], help: CommandHints): Problem[] {
   if ("error" in claims)
     return claims.unasked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value
     .filter(({ state }) => state === "half-done")
     .map((claim) => ({
-      what: `${textClaim(claim)} is half done, and no process is running it`,
+      what: `${formatClaim(claim)} is half done, and no process is running it`,
       help: `resume: ${claim.resume}${claim.revert ? `; or revert: ${claim.revert}` : ""}`,
     }));
 }
@@ -43,7 +43,7 @@ export function claimsText(claims: ClaimsSeen["claims"] | undefined): string[] {
       state === "running" && downtime
         ? `; planned downtime (${downtime.step}) until ${downtime.until.slice(0, 19).replace("T", " ")} UTC`
         : "";
-    return `  ${textClaim(claim)} ${STATES[state]}${planned}`;
+    return `  ${formatClaim(claim)} ${STATES[state]}${planned}`;
   });
   return ["", "Claims", ...lines];
 }

@@ -3,15 +3,17 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { framed, jsonText, type Surroundings } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import { duration } from "../../command/options";
-import type { Door } from "../../systems/door";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { formatJson } from "../../command/json";
+import { EXIT } from "../../command/exit-codes";
+import { parseDuration } from "../../command/options";
+import type { Connection } from "../../systems/connection";
 import { NomadApi } from "../../systems/nomad/api";
-import { nomadPast, type NomadPast } from "../../systems/nomad/past";
-import { happenings } from "../history/happenings";
+import { readNomadHistory, type NomadHistory } from "../../systems/nomad/history";
+import { listEvents } from "../history/events";
 import { historyText } from "../history/text";
-import { told } from "../history/told";
+import { readAlertHistory } from "../history/alerts";
 import { claimsText } from "./claims";
 import { platformStatus, type PlatformStatus } from "./status";
 import { alarmText, clusterText, jobsText, momentsText, verdictText } from "./text";
@@ -20,21 +22,21 @@ import { alarmText, clusterText, jobsText, momentsText, verdictText } from "./te
 const AGAIN_AFTER = Duration.seconds(5);
 const CLEAR = "\u001b[H\u001b[2J";
 
-export interface StatusSurroundings extends Surroundings {
+export interface StatusDependencies extends CommandIo {
   /** Whether each look takes the place of the one before. @default at a terminal */
   readonly terminal?: boolean;
   /** @default by the environment's own door */
-  readonly look?: (door: Door) => Promise<PlatformStatus>;
+  readonly look?: (connection: Connection) => Promise<PlatformStatus>;
   /** @default by the environment's own door */
-  readonly past?: (door: Door) => Promise<NomadPast>;
+  readonly past?: (connection: Connection) => Promise<NomadHistory>;
   /** @default by the environment's own door */
-  readonly told?: typeof told;
+  readonly told?: typeof readAlertHistory;
 }
 
-export function statusCommand(environment: () => Environment, surroundings: StatusSurroundings = {}): Command {
-  const { terminal = process.stdout.isTTY, look = platformStatus } = surroundings;
-  const { past = (door: Door) => nomadPast(new NomadApi(door.nomad("reader"))) } = surroundings;
-  const { told: alsoTold = told } = surroundings;
+export function statusCommand(environment: () => Environment, io: StatusDependencies = {}): Command {
+  const { terminal = process.stdout.isTTY, look = platformStatus } = io;
+  const { past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } = io;
+  const { told: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
       "whether all is well: quorum, jobs, the one worker, claims, feeds, backup, certificates; and what helps if not",
@@ -42,7 +44,7 @@ export function statusCommand(environment: () => Environment, surroundings: Stat
     .option("--watch", "go on looking until Ctrl-C", false)
     .addOption(
       new Option("--since <time>", "what happened instead, for example in the last 6h: Nomad knows three days")
-        .argParser(duration)
+        .argParser(parseDuration)
         .conflicts("watch"),
     )
     .option("--json", "print it as JSON", false)
@@ -54,35 +56,34 @@ Consul's quorum is checked by its leader; the health of each server needs a toke
 Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when no problem was found but something could not be checked.`,
     )
     .action(
-      framed(environment, surroundings, { interrupt: {} })(
+      createActionFactory(environment, io, { interrupt: {} })(
         async (
-          { env, door, write, json, signal },
+          { env, connection, write, json, signal },
           { watch, since: length }: { readonly watch: boolean; readonly since?: Duration },
         ) => {
           if (length) {
             const now = new Date();
             const since = new Date(now.getTime() - length.milliseconds);
-            const [byNomad, others] = await Promise.all([past(door), alsoTold(door, since.getTime(), now.getTime())]);
-            const found = [...happenings(byNomad, since.getTime(), now.getTime()), ...others.happenings].sort(
+            const [byNomad, others] = await Promise.all([
+              past(connection),
+              alsoTold(connection, since.getTime(), now.getTime()),
+            ]);
+            const found = [...listEvents(byNomad, since.getTime(), now.getTime()), ...others.events].sort(
               (a, b) => a.at - b.at,
             );
             write(
               json
-                ? jsonText({ since, now, happenings: found, missing: others.missing })
+                ? formatJson({ since, now, happenings: found, missing: others.missing })
                 : historyText(env, found, since, now, others.missing),
             );
-            return STATUS.well;
+            return EXIT.ok;
           }
           for (;;) {
-            const status = await look(door);
-            write(`${watch && terminal ? CLEAR : ""}${json ? jsonText(status) : statusText(status)}`);
+            const status = await look(connection);
+            write(`${watch && terminal ? CLEAR : ""}${json ? formatJson(status) : statusText(status)}`);
             if (watch) await pause(AGAIN_AFTER.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
-            return status.problems.length > 0
-              ? STATUS.notWell
-              : status.unasked.length > 0
-                ? STATUS.inconclusive
-                : STATUS.well;
+            return status.problems.length > 0 ? EXIT.failed : status.unasked.length > 0 ? EXIT.inconclusive : EXIT.ok;
           }
         },
       ),

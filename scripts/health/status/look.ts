@@ -1,13 +1,13 @@
 /** Asks Consul, Vault, Nomad, the gateways and the worker at once how they are. What does not answer is part of the answer. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { Missing } from "../../systems/credentials";
+import { MissingCredential } from "../../systems/credentials";
 import type { ConsulClient } from "../../systems/consul/client";
 import { request } from "../../systems/http";
 import type { NomadClient } from "../../systems/nomad/client";
 import type { VaultClient } from "../../systems/vault";
 import { assessLease, type Commands } from "../../worker/assess";
-import { lookAtLease, type SeeUnleased } from "../../worker/look";
+import { readLease, type SeeUnleased } from "../../worker/read-lease";
 import type { LeaseSources } from "../../worker/sources";
 import { failingAllocations, type ConsulLogin } from "./checks";
 import type { JobSeen, PlatformSeen, Seen } from "./report";
@@ -21,7 +21,7 @@ export interface ConsulServer {
   readonly login: ConsulLogin;
 }
 
-/** Who is asked. Each may throw: {@link Missing} for want of a credential. */
+/** Who is asked. Each may throw: {@link MissingCredential} for want of a credential. */
 export interface PlatformSources {
   readonly nomad: () => NomadClient;
   /** Each of them may answer. */
@@ -42,7 +42,7 @@ export async function lookAtPlatform(sources: PlatformSources): Promise<Platform
     consulSeen(sources.consul),
     seen(async () => sources.vault().health()),
     Promise.all(sources.gateways.map(gatewaySeen)),
-    seen(async () => assessLease(await lookAtLease(sources.lease(), sources.unleased), sources.leaseCommands)),
+    seen(async () => assessLease(await readLease(sources.lease(), sources.unleased), sources.leaseCommands)),
   ]);
   return { nomad, consul, vault, gateways, lease, expected: sources.expected };
 }
@@ -51,7 +51,7 @@ export async function seen<T>(ask: () => Promise<T>): Promise<Seen<T>> {
   try {
     return { value: await ask() };
   } catch (error) {
-    if (error instanceof Missing) return { error: error.message, unasked: true };
+    if (error instanceof MissingCredential) return { error: error.message, unasked: true };
     return { error: error instanceof z.ZodError ? "answered something unexpected" : (error as Error).message };
   }
 }

@@ -6,15 +6,15 @@ import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import type { MarketData } from "../../data/backfill/market-data";
-import { certificateEnd } from "../../systems/certificate";
+import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, newest } from "../acceptance/smoke";
 import { MIN_AUTHORITY_LIFE } from "../doctor/thresholds";
-import type { Help } from "../../systems/door";
+import type { CommandHints } from "../../systems/connection";
 import type { Age, End } from "./report";
 
 /** The moment that a restore of the newest backup brings back. */
-export async function backupAge(env: Environment, nomad: NomadClient, help: Help): Promise<Age> {
+export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<Age> {
   const { recoveryPoint } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
   return {
     what: "newest backup",
@@ -25,7 +25,7 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Help
 }
 
 /** Of the first pair that surely has rows: all pairs come by one worker, and `smoke` looks at each. */
-export async function feedAges(env: Environment, data: MarketData, help: Help): Promise<Age[]> {
+export async function feedAges(env: Environment, data: MarketData, help: CommandHints): Promise<Age[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
   const now = await data.now();
@@ -53,7 +53,7 @@ export async function certificateEnds(
   const { fallback } = env.lease;
   const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
   // The caller reports those that are missing from the result.
-  const certificates = await Promise.allSettled(servers.map(({ url }) => certificateEnd(url)));
+  const certificates = await Promise.allSettled(servers.map(({ url }) => readCertificateExpiry(url)));
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"

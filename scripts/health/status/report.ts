@@ -1,5 +1,5 @@
 /** A platform's status as data, and its problems. Pure: takes what was seen, and returns lines for people. */
-import type { Help } from "../../systems/door";
+import type { CommandHints } from "../../systems/connection";
 import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
@@ -89,7 +89,7 @@ export function jobsOf({ nomad, consul, expected }: PlatformSeen): JobStatus[] {
 }
 
 /** What is not well, each with the command that helps. */
-export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[], help: Help): Problem[] {
+export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[], help: CommandHints): Problem[] {
   return [
     ...consulProblems(seen, help),
     ...vaultProblems(seen, help),
@@ -109,13 +109,13 @@ export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[],
 }
 
 /** One deploy makes all of them. */
-function missingJobs(jobs: readonly JobStatus[], { deploy }: Help): Problem[] {
+function missingJobs(jobs: readonly JobStatus[], { deploy }: CommandHints): Problem[] {
   const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
 
 /** After a lost node all copies of a service are on the other one, until the guardian spreads them again. */
-function together({ nomad, expected }: PlatformSeen, jobs: readonly JobStatus[], { moved }: Help): Problem[] {
+function together({ nomad, expected }: PlatformSeen, jobs: readonly JobStatus[], { moved }: CommandHints): Problem[] {
   const takes = ({ name, status, eligible, draining }: NomadNode): boolean =>
     expected.nodes.includes(name) && status === "ready" && eligible && !draining;
   if ("error" in nomad || nomad.value.nodes.filter(takes).length < 2) return [];
@@ -130,7 +130,7 @@ function together({ nomad, expected }: PlatformSeen, jobs: readonly JobStatus[],
  * The guardian evaluates jobs by itself; this helps when it does not run, or is refused.
  * A node that is not well is a problem of its own, and gets its allocation when it is back.
  */
-function jobHelp({ id, kind, dead, allocations }: JobStatus, { nomad }: PlatformSeen, help: Help): string {
+function jobHelp({ id, kind, dead, allocations }: JobStatus, { nomad }: PlatformSeen, help: CommandHints): string {
   const takesWork = (name: string) =>
     "value" in nomad &&
     nomad.value.nodes.some((node) => node.name === name && node.status === "ready" && node.eligible && !node.draining);
@@ -211,7 +211,7 @@ function silent(name: string, seen: { readonly error: string; readonly unasked?:
   return seen.unasked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
 
-function consulProblems({ consul, expected }: PlatformSeen, help: Help): Problem[] {
+function consulProblems({ consul, expected }: PlatformSeen, help: CommandHints): Problem[] {
   if ("error" in consul) return silent("Consul", consul, help.consul());
   const { leader, servers } = consul.value;
   if (!leader) return [{ what: "Consul has no leader", help: help.consul() }];
@@ -226,13 +226,13 @@ function consulProblems({ consul, expected }: PlatformSeen, help: Help): Problem
     : [];
 }
 
-function vaultProblems({ vault }: PlatformSeen, { vault: look, sealed, deploy, vaultName }: Help): Problem[] {
+function vaultProblems({ vault }: PlatformSeen, { vault: look, sealed, deploy, vaultName }: CommandHints): Problem[] {
   if ("error" in vault) return silent(vaultName, vault, look);
   if (!vault.value.initialized) return [{ what: `${vaultName} is not initialised`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }
 
-function nomadProblems({ nomad, expected }: PlatformSeen, help: Help): Problem[] {
+function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): Problem[] {
   if ("error" in nomad)
     return silent(
       "Nomad",
@@ -274,13 +274,13 @@ function nomadProblems({ nomad, expected }: PlatformSeen, help: Help): Problem[]
   ];
 }
 
-function gatewayProblems({ gateways }: PlatformSeen, help: Help): Problem[] {
+function gatewayProblems({ gateways }: PlatformSeen, help: CommandHints): Problem[] {
   return gateways.flatMap(({ node, problem }) =>
     problem ? [{ what: `the API through the gateway of ${node}: ${problem}`, help: help.job(JOBS.gateway) }] : [],
   );
 }
 
-function leaseProblems({ consul, lease }: PlatformSeen, help: Help): Problem[] {
+function leaseProblems({ consul, lease }: PlatformSeen, help: CommandHints): Problem[] {
   // Said above already.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return silent("the worker's lease", lease, help.lease);

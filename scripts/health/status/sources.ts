@@ -1,26 +1,26 @@
 /** The services that `gvfx status` asks, through an environment's door. */
 import { JOBS, jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { ConsulClient } from "../../systems/consul/client";
 import { NomadClient } from "../../systems/nomad/client";
 import { VaultClient } from "../../systems/vault";
-import { unleasedWorkers } from "../../migration/data-move/world/legacy";
+import { unleasedWorkers } from "../../systems/legacy/connect";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import type { PlatformSources } from "./look";
 
 /** For a tailnet: a healthy service answers sooner, and the operator waits for the slowest one. */
 const BOUNDS = { connectTimeout: Duration.seconds(2), answerTimeout: Duration.seconds(5) } as const;
 
-export function platformSources(door: Door): PlatformSources {
-  const { env } = door;
+export function platformSources(connection: Connection): PlatformSources {
+  const { env } = connection;
   return {
     nomad() {
-      const endpoint = door.nomad("reader");
+      const endpoint = connection.nomad("reader");
       return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...BOUNDS } });
     },
     consul() {
-      const { addresses, token, transport } = door.consul("anybody");
+      const { addresses, token, transport } = connection.consul("anybody");
       return addresses.map((address) => ({
         address,
         client: new ConsulClient(address, { ...transport, ...BOUNDS }, token),
@@ -29,12 +29,15 @@ export function platformSources(door: Door): PlatformSources {
     },
     // Vault's health needs no token.
     vault: () =>
-      new VaultClient(env.vault.operatorAddress ?? env.vault.address, { ca: door.credentials().vaultCa, ...BOUNDS }),
-    lease: () => leaseAccess(door).sources,
-    unleased: () => unleasedWorkers(door),
+      new VaultClient(env.vault.operatorAddress ?? env.vault.address, {
+        ca: connection.credentials().vaultCa,
+        ...BOUNDS,
+      }),
+    lease: () => leaseAccess(connection).sources,
+    unleased: () => unleasedWorkers(connection),
     gateways: env.nodes.map((node) => {
       try {
-        const [url] = door.urls("its gateway", [
+        const [url] = connection.urls("its gateway", [
           { name: node.name, address: node.tailnetAddress, port: env.ports.api },
         ]);
         return { node: node.name, url };

@@ -2,8 +2,8 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import { backfillAccess } from "../../data/backfill/backfill-access";
-import { atHand, type Door, type Help } from "../../systems/door";
-import { helpOf } from "../../systems/doors";
+import { ifCredentialed, type Connection, type CommandHints } from "../../systems/connection";
+import { commandHints } from "../../systems/connect";
 import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
 import { lookAtPlatform, seen } from "./look";
 import { backupAge, certificateEnds, certificateName, feedAges } from "./moments";
@@ -36,37 +36,37 @@ export interface PlatformStatus extends PlatformSeen {
 }
 
 /** @throws Error when a variable names a file that cannot be read */
-export async function platformStatus(door: Door): Promise<PlatformStatus> {
-  const { env } = door;
-  const help = helpOf(env);
-  const sources = platformSources(door);
+export async function platformStatus(connection: Connection): Promise<PlatformStatus> {
+  const { env } = connection;
+  const help = commandHints(env);
+  const sources = platformSources(connection);
   const [platform, backup, ends, claims] = await Promise.all([
     lookAtPlatform(sources),
     seen(async () => [await backupAge(env, sources.nomad(), help)]),
-    seen(() => certificateEnds(env, nomadServers(door), authority(door))),
-    readClaims(door),
+    seen(() => certificateEnds(env, nomadServers(connection), authority(connection))),
+    readClaims(connection),
   ]);
-  const feeds = await seen(() => feedsOf(door, platform, help));
+  const feeds = await seen(() => feedsOf(connection, platform, help));
   return assembled(env.name, platform, help, new Date(), { backup, feeds, ends, ...claims });
 }
 
 /** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
-async function feedsOf(door: Door, { lease }: PlatformSeen, help: Help): Promise<Age[]> {
+async function feedsOf(connection: Connection, { lease }: PlatformSeen, help: CommandHints): Promise<Age[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
-  door.vault("read Convex's admin key, which shows the feeds' ages");
-  return feedAges(door.env, backfillAccess(door, "nomad").data, help);
+  connection.vault("read Convex's admin key, which shows the feeds' ages");
+  return feedAges(connection.env, backfillAccess(connection, "nomad").data, help);
 }
 
 /** Nomad's API on each node. */
-function nomadServers({ env, urls }: Door): { readonly node: string; readonly url: string }[] {
+function nomadServers({ env, urls }: Connection): { readonly node: string; readonly url: string }[] {
   return env.nodes.map(({ name, tailnetAddress: address }) => {
     const [url] = urls("its Nomad", [{ name, address, port: CLUSTER_PORTS.nomadHttp }]);
     return { node: name, url: url.replace("http:", "https:") };
   });
 }
 
-const authority = (door: Door): string | undefined =>
-  authorityOf(door.env) ?? atHand(() => door.nomad("reader"))?.transport?.ca;
+const authority = (connection: Connection): string | undefined =>
+  authorityOf(connection.env) ?? ifCredentialed(() => connection.nomad("reader"))?.transport?.ca;
 
 interface Moments extends ClaimsSeen {
   readonly backup: Seen<readonly Age[]>;
@@ -78,7 +78,7 @@ interface Moments extends ClaimsSeen {
 export function assembled(
   environment: string,
   platform: PlatformSeen,
-  help: Help,
+  help: CommandHints,
   at: Date,
   { backup, feeds, ends, claims, ledgerError }: Moments,
 ): PlatformStatus {

@@ -1,14 +1,13 @@
 /** A platform's status for people. */
-import { rows } from "../../command/rows";
+import { formatTable, pluralize } from "../../command/format";
 import type { LeaseStatus } from "../../worker/assess";
 import { alarmOf } from "../../worker/text";
-import { counted } from "../../deploy/preview/words";
 import { span, type Age, type End, type JobStatus, type PlatformSeen, type Problem } from "./report";
 
 export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformSeen, vaultName: string): string[] {
   return [
     "Cluster",
-    ...rows([
+    ...formatTable([
       [
         "Consul",
         "error" in consul
@@ -61,7 +60,7 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
   return [
     "",
     "Jobs",
-    ...rows([
+    ...formatTable([
       ["job", "kind", "desired", "running", "healthy", "on"],
       ...jobs.map(({ id, kind, desired, running, healthy, allocations, problem }) => [
         id,
@@ -74,7 +73,7 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
           : allocations
               .map(
                 (it) =>
-                  `${it.node} (${it.id.slice(0, 8)}${it.healthy ? "" : `: ${it.why}`}${it.restarts > 0 ? `, ${counted(it.restarts, "restart")}` : ""})`,
+                  `${it.node} (${it.id.slice(0, 8)}${it.healthy ? "" : `: ${it.why}`}${it.restarts > 0 ? `, ${pluralize(it.restarts, "restart")}` : ""})`,
               )
               .join("; "),
       ]),
@@ -90,7 +89,7 @@ export function momentsText(ages: readonly Age[], ends: readonly End[], now: Dat
     ]),
     ...ends.map(({ what, at }) => [what, `ends ${at.toISOString().slice(0, 10)}`]),
   ];
-  return lines.length === 0 ? [] : ["", "Ages and ends", ...rows(lines)];
+  return lines.length === 0 ? [] : ["", "Ages and ends", ...formatTable(lines)];
 }
 
 /** Before anything else: two workers, or none. */

@@ -2,34 +2,36 @@
 import { Argument, Command } from "commander";
 import { nextOf, SHARED_KEYS, stepOf, type SharedKey } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
-import { mustBeConfirmed } from "../../command/confirm";
-import { framed, type Surroundings } from "../../command/frame";
+import { requireConfirmation } from "../../systems/confirm";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
 import { uninterrupted } from "../../command/interrupt";
-import { claimForDeploy, yesOption } from "../../procedure/claimed";
-import type { Door } from "../../systems/door";
+import { claimForDeploy, yesOption } from "../../procedure/open-claims";
+import type { Connection } from "../../systems/connection";
 import { Terraform, type Deployer } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
-import { lookAtLease } from "../../worker/look";
+import { readLease } from "../../worker/read-lease";
 import { authorityIsStale, followAuthority, rotationFile, writeAuthority } from "./files";
 import { rotateManagementToken, type ManagementWorld } from "./management-token";
 import { managementWorld } from "./management-world";
 import { nameOf, rotateSharedKeys, type RotationFile } from "./shared-keys";
 import { HOLDER_NAMES, rotateCertificates, rotateTokens, type HolderName } from "./tokens";
+import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const SHARED = Object.fromEntries(SHARED_KEYS.map((key) => [nameOf(key), key])) as Readonly<Record<string, SharedKey>>;
 const WHAT = ["certificates", ...Object.keys(SHARED), "management-token", ...HOLDER_NAMES] as const;
 
-export interface RotationSurroundings extends Surroundings {
+export interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => Deployer;
   readonly file?: (env: Environment) => RotationFile;
-  readonly management?: (door: Door, deployer: Deployer) => ManagementWorld;
+  readonly management?: (connection: Connection, deployer: Deployer) => ManagementWorld;
   /** Writes the deployed authority to its file. @returns whether the file has changed */
   readonly followAuthority?: (env: Environment, deployer: Deployer) => Promise<boolean>;
   /** Whether the authority's file is in use, and differs from what foundation has. */
   readonly authorityIsStale?: (env: Environment, deployer: Deployer) => Promise<boolean>;
   /** Whether legacy holds the worker's lease. */
-  readonly legacyHolds?: (door: Door) => Promise<boolean>;
+  readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
 }
 
 interface Flags {
@@ -38,7 +40,7 @@ interface Flags {
   readonly yes: boolean;
 }
 
-export function rotateCommand(environment: () => Environment, surroundings: RotationSurroundings = {}): Command {
+export function rotateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const {
     file = rotationFile,
     deployer: deployerFor = (env) => new Terraform(env),
@@ -46,12 +48,12 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
     authorityIsStale: stale = authorityIsStale,
     followAuthority: follow = followAuthority,
     legacyHolds = holdsLease,
-  } = surroundings;
+  } = io;
   const deployed = async (env: Environment, deployer: Deployer, tell: (line: string) => void): Promise<void> => {
     if (await follow(env, deployer)) tell(`${env.nomad.authorityFile}: written anew`);
   };
 
-  return new Command("rotate")
+  return declareExitCodes(new Command("rotate"), { onError: EXIT.failed })
     .description(
       "replace the cluster's keys, certificates and tokens, one node at a time; without a name, show which are in use",
     )
@@ -68,11 +70,11 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
     .addOption(yesOption())
     .addHelpText("after", HELP)
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
+        io,
       )(async (task, what: readonly string[], { writeOnly, confirm, yes }: Flags) => {
-        const { env, door, write, complain: say } = task;
+        const { env, connection, write, logError: say } = task;
         const rotations = file(env);
         if (what.length === 0) return write(statusText(rotations));
         const shared = what.flatMap((name) => SHARED[name] ?? []);
@@ -81,7 +83,7 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
             `--write-only is for ${Object.keys(SHARED).join(" and ")}, which are rotated in steps; the others take one deploy, which this command does`,
           );
         if (!writeOnly)
-          mustBeConfirmed(
+          requireConfirmation(
             env,
             confirm,
             `deploys to "${env.name}" and restarts its Nomad agents, one after the other`,
@@ -122,12 +124,12 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
           // Before the management token, which cutover's are replaced with.
           const holders = [...new Set(what)].filter(isHolder);
           if (holders.length > 0)
-            await rotateTokens(holders, { deployer, say, checkpoint, legacyHolds: () => legacyHolds(door) });
+            await rotateTokens(holders, { deployer, say, checkpoint, legacyHolds: () => legacyHolds(connection) });
           if (what.includes("management-token")) {
             await rotateManagementToken({
               deployer,
               file: rotations,
-              world: management(door, deployer),
+              world: management(connection, deployer),
               say,
               checkpoint,
             });
@@ -138,15 +140,15 @@ export function rotateCommand(environment: () => Environment, surroundings: Rota
     );
 }
 
-async function holdsLease(door: Door): Promise<boolean> {
-  const seen = await lookAtLease(leaseAccess(door).sources);
-  return assessLease(seen, leaseCommands(door.env)).holder?.side === "legacy";
+async function holdsLease(connection: Connection): Promise<boolean> {
+  const seen = await readLease(leaseAccess(connection).sources);
+  return assessLease(seen, leaseCommands(connection.env)).holder?.side === "legacy";
 }
 
 /** `gvfx authority`: for planning stacks without access to foundation's state. */
-export function authorityCommand(environment: () => Environment, surroundings: RotationSurroundings = {}): Command {
-  const { deployer = (env) => new Terraform(env) } = surroundings;
-  return new Command("authority")
+export function authorityCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
+  const { deployer = (env) => new Terraform(env) } = io;
+  return declareExitCodes(new Command("authority"), { onError: EXIT.failed })
     .description(
       "write the authority of Nomad's certificates, which is public, to the environment's file: data-plane, app and cutover then read no state of foundation",
     )
@@ -155,9 +157,9 @@ export function authorityCommand(environment: () => Environment, surroundings: R
       "\nAfter the first deploy of foundation; gvfx rotate authority keeps the file up to date. Reads foundation's outputs by Terraform.",
     )
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
+        io,
       )(async ({ env, write }) => {
         const changed = await writeAuthority(env, deployer(env));
         write(`${env.nomad.authorityFile}: ${changed ? "written; commit it" : "is what foundation has"}`);

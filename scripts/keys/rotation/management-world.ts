@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { quoted } from "../../../contracts/shell";
 import { withoutCredentials } from "../../systems/credentials";
-import type { Door } from "../../systems/door";
-import { json, UnexpectedAnswer, type Answer } from "../../systems/http";
+import type { Connection } from "../../systems/connection";
+import { json, UnexpectedResponse, type HttpResponse } from "../../systems/http";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { runScript } from "../../systems/ssh";
@@ -16,17 +16,17 @@ const ownSchema = z.object({ AccessorID: z.string(), Type: z.string() });
 const BOOTSTRAP_TOKEN = "Bootstrap Token";
 
 /** @param deployer whose state names the authority of Nomad's certificates */
-export function managementWorld({ env, machine, variables }: Door, deployer: Deployer): ManagementWorld {
+export function managementWorld({ env, machine, variables }: Connection, deployer: Deployer): ManagementWorld {
   const endpoint = async (token: string): Promise<NomadEndpoint> => ({
     addresses: [env.nomad.address],
     namespace: env.nomad.namespace,
     token,
     transport: { ca: (await deployer.outputs("foundation"))["nomad-ca"] },
   });
-  const ask = async (path: string, method: "GET" | "POST" | "DELETE", token = ""): Promise<Answer> =>
+  const ask = async (path: string, method: "GET" | "POST" | "DELETE", token = ""): Promise<HttpResponse> =>
     new NomadApi(await endpoint(token)).send(path, { method, ...(method === "POST" ? { body: {} } : {}) });
-  const read = (answer: Answer, what: string): unknown => {
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+  const read = (answer: HttpResponse, what: string): unknown => {
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return json(answer, what);
   };
   const file = `${env.nomad.dataDir}/server/acl-bootstrap-reset`;
@@ -90,7 +90,7 @@ export function managementWorld({ env, machine, variables }: Door, deployer: Dep
         );
       for (const { AccessorID } of others) {
         const { status } = await ask(`/v1/acl/token/${AccessorID}`, "DELETE", token);
-        if (status !== 200) throw new UnexpectedAnswer(status, `removing the management token ${AccessorID}`);
+        if (status !== 200) throw new UnexpectedResponse(status, `removing the management token ${AccessorID}`);
       }
       return others.length;
     },

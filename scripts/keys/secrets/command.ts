@@ -2,39 +2,40 @@
 import { Command } from "commander";
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
-import type { Door } from "../../systems/door";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT } from "../../command/exit-codes";
+import type { Connection } from "../../systems/connection";
 import { isGivenByFile, mustLack, readDotenv, secretsIn } from "./dotenv";
 import { fillSecrets, putSecrets } from "./fill";
-import { GivenValues, nameOfFile, type GivenSurroundings, type Ways } from "./given";
+import { GivenValues, nameOfFile, type GivenDependencies, type Ways } from "./given";
 import { operatorRestarter } from "./restarter";
 import type { Restarter } from "./rotate";
 import { registerRestart, registerRotate } from "./rotate-command";
 import { readPaths, stateOf, type KeyValue } from "./state";
 import { exitCodeOf, stateText } from "./text";
 
-export interface SecretsSurroundings extends Omit<Surroundings, "readFile">, GivenSurroundings {
+export interface SecretsDependencies extends Omit<CommandIo, "readFile">, GivenDependencies {
   /** @default the environment's Vault */
-  readonly vault?: (door: Door) => KeyValue;
+  readonly vault?: (connection: Connection) => KeyValue;
   /** @default Nomad's API and Consul's checks */
-  readonly restarter?: (door: Door) => Restarter;
+  readonly restarter?: (connection: Connection) => Restarter;
 }
 
-export function secretsCommand(environment: () => Environment, surroundings: SecretsSurroundings = {}): Command {
-  const given = new GivenValues(surroundings, surroundings.variables ?? process.env);
+export function secretsCommand(environment: () => Environment, io: SecretsDependencies = {}): Command {
+  const given = new GivenValues(io, io.variables ?? process.env);
   const {
-    vault: vaultOf = (door) => door.vault(`read, create and update ${door.env.vault.kvMount}/*`),
+    vault: vaultOf = (connection) => connection.vault(`read, create and update ${connection.env.vault.kvMount}/*`),
     restarter = operatorRestarter,
-  } = surroundings;
-  const run = framed(environment, surroundings);
-  const look = async ({ env, answer }: Task, vault: KeyValue): Promise<number> => {
+  } = io;
+  const run = createActionFactory(environment, io);
+  const look = async ({ env, printResult }: CommandContext, vault: KeyValue): Promise<number> => {
     const state = stateOf(env, await readPaths(env, vault));
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
       ...{ field, path, readers, origin },
       ...rest,
     }));
-    answer({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
+    printResult({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
       stateText(env.vault.kvMount, state),
     );
     return exitCodeOf(state);
@@ -55,7 +56,7 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
       "after",
       "\nExit status: 0 when everything that is required is there, 1 when something is not, 2 when it could not be looked at.",
     )
-    .action(run((task) => look(task, vaultOf(task.door))));
+    .action(run((task) => look(task, vaultOf(task.connection))));
 
   command
     .command("init")
@@ -73,11 +74,11 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
     )
     .action(
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
-        const { env, door, complain } = task;
+        const { env, connection, logError } = task;
         const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
         const file = nameOfFile(dotenv ?? "");
-        const inFile = read ? secretsIn(read, file, complain) : new Map<string, string>();
-        const vault = vaultOf(door);
+        const inFile = read ? secretsIn(read, file, logError) : new Map<string, string>();
+        const vault = vaultOf(connection);
         const { written, emptyPaths } = await fillSecrets(env, vault, async (secret, needed) => {
           const { field, purpose, origin } = secret;
           if (inFile.has(field)) return inFile.get(field);
@@ -87,14 +88,14 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
           return value === "" ? undefined : value;
         });
         const [taken, others] = [true, false].map((from) => written.filter((field) => inFile.has(field) === from));
-        if (taken.length > 0) complain(`written, from ${file}: ${taken.join(", ")}`);
-        if (others.length > 0) complain(`written: ${others.join(", ")}`);
+        if (taken.length > 0) logError(`written, from ${file}: ${taken.join(", ")}`);
+        if (others.length > 0) logError(`written: ${others.join(", ")}`);
         const kept = [...inFile.keys()].filter((field) => !written.includes(field));
         if (kept.length > 0)
-          complain(`not written, since they are in Vault already, or this token may not look: ${kept.join(", ")}`);
-        if (emptyPaths.length > 0) complain(`made empty, so no job waits for them: ${emptyPaths.join(", ")}`);
+          logError(`not written, since they are in Vault already, or this token may not look: ${kept.join(", ")}`);
+        if (emptyPaths.length > 0) logError(`made empty, so no job waits for them: ${emptyPaths.join(", ")}`);
         if (written.includes("BACKUP_KEY"))
-          complain(
+          logError(
             "BACKUP_KEY encrypts every backup, and is in Vault alone: keep a copy somewhere else, or the backups are lost with Vault",
           );
         return look(task, vault);
@@ -120,9 +121,9 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
       "\nWithout --file or --from-vault it asks, unseen.\nA job has the new value from its next start on: nothing is restarted.",
     )
     .action(
-      run(async ({ env, door, complain }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
+      run(async ({ env, connection, logError }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
         const secret = secretOf(field);
-        const vault = vaultOf(door);
+        const vault = vaultOf(connection);
         const { secrets, deletedPaths } = stateOf(env, await readPaths(env, vault));
         const { state } = secrets.find((one) => one.secret.field === field)!;
         if (state === "present" && !flags.overwrite)
@@ -131,13 +132,13 @@ export function secretsCommand(environment: () => Environment, surroundings: Sec
           );
         const value = await given.value(field, flags);
         const written = await putSecrets(env, vault, new Map([[secret, value]]));
-        complain(`written: ${written.join(", ")}`);
+        logError(`written: ${written.join(", ")}`);
         if (deletedPaths.has(secret.path))
-          complain(
+          logError(
             `${env.vault.kvMount}/${secret.path} was deleted, so its new version has none of the earlier values.\n` +
               `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
           );
-        return STATUS.well;
+        return EXIT.ok;
       }),
     );
 

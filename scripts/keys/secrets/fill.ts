@@ -2,7 +2,7 @@
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { UnexpectedAnswer } from "../../systems/http";
+import { UnexpectedResponse } from "../../systems/http";
 import { readPaths, stateOf, valuesOf, type AtPath, type KeyValue } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
@@ -122,14 +122,14 @@ async function write(
   try {
     await vault.writeSecret(kvMount, path, fields, before);
   } catch (error) {
-    if (error instanceof UnexpectedAnswer && error.status === 403)
+    if (error instanceof UnexpectedResponse && error.status === 403)
       throw new Error(
         `the token in VAULT_TOKEN may not write ${kvMount}/${path}; use one that may read, create and update it`,
         { cause: error },
       );
-    if (error instanceof UnexpectedAnswer && error.status === 404)
+    if (error instanceof UnexpectedResponse && error.status === 404)
       throw new Error(`Vault has no mount ${kvMount}: deploy foundation first, which makes it`, { cause: error });
-    if (error instanceof UnexpectedAnswer && error.status === 400)
+    if (error instanceof UnexpectedResponse && error.status === 400)
       throw new Error(
         `${kvMount}/${path} was changed by another client at the same time, so nothing was written there; run the command again`,
         { cause: error },

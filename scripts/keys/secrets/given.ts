@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { decoded } from "../../../contracts/text-file";
-import type { Variables } from "../../systems/credentials";
+import type { Variables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
 import type { KeyValue } from "./state";
 
-export interface GivenSurroundings {
+export interface GivenDependencies {
   readonly readFile?: (path: string) => string;
   /** All of standard input. By its descriptor: /dev/stdin cannot be opened where it is a socket. */
   readonly readInput?: () => string;
@@ -23,18 +23,18 @@ export interface Ways {
 }
 
 export class GivenValues {
-  readonly prompt: GivenSurroundings["prompt"];
+  readonly prompt: GivenDependencies["prompt"];
   private readonly readFile: (path: string) => string;
   private readonly readInput: () => string;
   private readonly otherVault: (address: string) => Pick<KeyValue, "readSecret">;
 
-  constructor(surroundings: GivenSurroundings, variables: Variables) {
-    this.readFile = surroundings.readFile ?? ((path) => decoded(readFileSync(path)));
-    this.readInput = surroundings.readInput ?? (() => decoded(readFileSync(0)));
-    this.otherVault = surroundings.otherVault ?? ((address) => sourceVault(address, variables, this.readFile));
+  constructor(io: GivenDependencies, variables: Variables) {
+    this.readFile = io.readFile ?? ((path) => decoded(readFileSync(path)));
+    this.readInput = io.readInput ?? (() => decoded(readFileSync(0)));
+    this.otherVault = io.otherVault ?? ((address) => sourceVault(address, variables, this.readFile));
     this.prompt =
-      "prompt" in surroundings
-        ? surroundings.prompt
+      "prompt" in io
+        ? io.prompt
         : process.stdin.isTTY
           ? (message: string) => password({ message, mask: false })
           : undefined;

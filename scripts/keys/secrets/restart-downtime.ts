@@ -1,12 +1,12 @@
 /** Tells the guardian which restarts stop the worker or the data plane on purpose. */
-import type { Held } from "../../procedure/claims";
+import type { HeldClaim } from "../../procedure/claims";
 import { needsDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
 import type { Restarter } from "./rotate";
 
 /** Restarts are sequential, so a downtime ends when the next action begins, or with the claim. */
 export function withDowntime(
   restarter: Restarter,
-  held: Pick<Held, "beginDowntime" | "endDowntime"> | undefined,
+  held: Pick<HeldClaim, "beginDowntime" | "endDowntime"> | undefined,
 ): Restarter {
   if (!held) return restarter;
   const jobOf = new Map<string, string>();

@@ -5,13 +5,13 @@ import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { consulServers } from "../../systems/consul/servers";
-import { json, UnexpectedAnswer } from "../../systems/http";
-import { until } from "../../procedure/until";
+import { json, UnexpectedResponse } from "../../systems/http";
+import { pollUntil } from "../../command/poll";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
-import { lookAtLease } from "../../worker/look";
-import type { Door } from "../../systems/door";
-import { helpOf } from "../../systems/doors";
+import { readLease } from "../../worker/read-lease";
+import type { Connection } from "../../systems/connection";
+import { commandHints } from "../../systems/connect";
 import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
 
@@ -20,18 +20,18 @@ const passingSchema = z.array(z.object({ Service: z.object({ ID: z.string() }) }
 const RUN_WITHIN = Duration.minutes(30);
 const LOOK_EVERY = Duration.seconds(2);
 
-/** @throws Missing, or Error when a lab is not up */
-export function operatorRestarter(door: Door): Restarter {
-  const nomad = new NomadOperator(door.nomad("operator"));
-  const { addresses, token, transport } = door.consul();
+/** @throws MissingCredential, or Error when a lab is not up */
+export function operatorRestarter(connection: Connection): Restarter {
+  const nomad = new NomadOperator(connection.nomad("operator"));
+  const { addresses, token, transport } = connection.consul();
   const consul = consulServers(addresses, token, transport);
-  const lease = leaseAccess(door);
+  const lease = leaseAccess(connection);
   const clock = { now: () => performance.now(), wait: async (ms: number) => void (await pause(ms)) };
 
   const passing = async (service: string): Promise<readonly string[]> => {
     const what = `Consul's health of ${service}`;
     const answer = await consul("GET", `/v1/health/service/${service}?passing=true&consistent`);
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return passingSchema.parse(json(answer, what)).map(({ Service }) => Service.ID);
   };
   return {
@@ -55,10 +55,10 @@ export function operatorRestarter(door: Door): Restarter {
     underWay: async (job) => (await nomad.running()).some((copy) => copy.job.startsWith(`${job}/`)),
     stop: (copy) => nomad.stopAllocation(copy),
     leaseHolder: async () =>
-      assessLease(await lookAtLease(lease.sources), leaseCommands(door.env)).holder?.worker?.allocation,
+      assessLease(await readLease(lease.sources), leaseCommands(connection.env)).holder?.worker?.allocation,
     async runNow(job) {
       const run = await nomad.forcePeriodic(job);
-      const status = await until(
+      const status = await pollUntil(
         () => nomad.batchStatus(run),
         (now) => now === "complete" || now === "failed",
         { ms: RUN_WITHIN.milliseconds, everyMs: LOOK_EVERY.milliseconds, clock },
@@ -66,7 +66,7 @@ export function operatorRestarter(door: Door): Restarter {
       if (status !== "complete")
         throw new Error(
           `${job} ${status === "failed" ? "failed" : `did not end within ${RUN_WITHIN}`} (${run}). ` +
-            `Its log: ${helpOf(door.env).log(job)}; to run it again: nomad job periodic force ${job}`,
+            `Its log: ${commandHints(connection.env).log(job)}; to run it again: nomad job periodic force ${job}`,
         );
     },
     clock,

@@ -2,11 +2,11 @@
 import type { Command } from "commander";
 import type { Secret } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { Framed } from "../../command/frame";
+import type { ActionFactory } from "../../systems/command-context";
 import { uninterrupted } from "../../command/interrupt";
-import { STATUS } from "../../command/status";
-import { claimed, yesOption } from "../../procedure/claimed";
-import type { Door } from "../../systems/door";
+import { EXIT } from "../../command/exit-codes";
+import { withClaim, yesOption } from "../../procedure/open-claims";
+import type { Connection } from "../../systems/connection";
 import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
 import { nameOfFile, type GivenValues } from "./given";
 import { withDowntime } from "./restart-downtime";
@@ -15,13 +15,13 @@ import type { KeyValue } from "./state";
 
 export interface RotateSources {
   readonly given: GivenValues;
-  readonly vault: (door: Door) => KeyValue;
-  readonly restarter: (door: Door) => Restarter;
+  readonly vault: (connection: Connection) => KeyValue;
+  readonly restarter: (connection: Connection) => Restarter;
 }
 
 const ENDED = "nothing further was done";
 
-export function registerRotate(secrets: Command, run: Framed, { given, vault, restarter }: RotateSources): void {
+export function registerRotate(secrets: Command, run: ActionFactory, { given, vault, restarter }: RotateSources): void {
   secrets
     .command("rotate")
     .description(
@@ -35,28 +35,28 @@ export function registerRotate(secrets: Command, run: Framed, { given, vault, re
       "after",
       `\nWhat a program can make, it makes; the rest it asks for, unseen. Beyond Vault it needs NOMAD_TOKEN (an operator's),\nNOMAD_CACERT and CONSUL_HTTP_TOKEN. While copies with the old and the new value run side by side, callers of the API with\nthe other API_TOKEN are refused; a password of Postgres or MinIO interrupts the data plane for its restart.
 An interrupt (Ctrl-C) ends it when the restart under way is done; the command that goes on is said.
-Exit status: 0 when it is done, 2 when it was refused or failed, ${STATUS.interrupted} when interrupted.`,
+Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrupted} when interrupted.`,
     )
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
-        const { env, door, complain } = task;
-        const values = await givenValues(fields, flags, given, complain);
-        const { restarted, scheduled } = await claimed({ ...task, yes: flags.yes }, "restart", (_, held) =>
-          uninterrupted(complain, ENDED, (checkpoint) =>
+        const { env, connection, logError } = task;
+        const values = await givenValues(fields, flags, given, logError);
+        const { restarted, scheduled } = await withClaim({ ...task, yes: flags.yes }, "restart", (_, held) =>
+          uninterrupted(logError, ENDED, (checkpoint) =>
             rotateSecrets(fields, {
               env,
-              vault: vault(door),
-              restarter: withDowntime(restarter(door), held),
+              vault: vault(connection),
+              restarter: withDowntime(restarter(connection), held),
               given: values,
-              say: complain,
+              say: logError,
               checkpoint,
             }),
           ),
         );
-        complain(
+        logError(
           `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
-        return STATUS.well;
+        return EXIT.ok;
       }),
     );
 }
@@ -72,7 +72,7 @@ async function givenValues(
   fields: readonly string[],
   { file, dotenv }: RotateFlags,
   given: GivenValues,
-  complain: (line: string) => void,
+  logError: (line: string) => void,
 ): Promise<(secret: Secret) => Promise<string | undefined>> {
   const named = rotatable(fields);
   if (file !== undefined && dotenv !== undefined) throw new Error("--file and --dotenv exclude each other");
@@ -87,7 +87,7 @@ async function givenValues(
     throw new Error(
       `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} made here, in the form that its users take, and the value in ${nameOfFile(file ?? dotenv!)} would not be used; nothing was done. Leave it out there`,
     );
-  const inFile = read && secretsIn(read, nameOfFile(dotenv!), complain);
+  const inFile = read && secretsIn(read, nameOfFile(dotenv!), logError);
   // Read before an interrupt is waited with: until the value is there, it ends the command.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
   if (inFile) {
@@ -101,7 +101,11 @@ async function givenValues(
     inFile?.get(field) ?? fromFile ?? (origin === "generated" ? undefined : given.value(field));
 }
 
-export function registerRestart(secrets: Command, run: Framed, restarter: (door: Door) => Restarter): void {
+export function registerRestart(
+  secrets: Command,
+  run: ActionFactory,
+  restarter: (connection: Connection) => Restarter,
+): void {
   secrets
     .command("restart")
     .description(
@@ -111,23 +115,23 @@ export function registerRestart(secrets: Command, run: Framed, restarter: (door:
     .addOption(yesOption())
     .action(
       run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
-        const { door, complain } = task;
+        const { connection, logError } = task;
         const unknown = jobs.filter((job) => !(Object.values(JOBS) as readonly string[]).includes(job));
         if (unknown.length > 0)
           throw new Error(
             `${unknown.join(", ")} ${unknown.length === 1 ? "is no job" : "are no jobs"} of the platform; there are ${Object.values(JOBS).join(", ")}`,
           );
-        const restarted = await claimed({ ...task, yes }, "restart", (_, held) =>
-          uninterrupted(complain, ENDED, (checkpoint) =>
-            restartJobs(jobs as readonly JobName[], withDowntime(restarter(door), held), complain, checkpoint),
+        const restarted = await withClaim({ ...task, yes }, "restart", (_, held) =>
+          uninterrupted(logError, ENDED, (checkpoint) =>
+            restartJobs(jobs as readonly JobName[], withDowntime(restarter(connection), held), logError, checkpoint),
           ),
         );
-        complain(
+        logError(
           restarted.length === 0
             ? "nothing was restarted: none of them runs, or they read their secrets at every run"
             : `done: restarted ${restarted.join(", ")}`,
         );
-        return STATUS.well;
+        return EXIT.ok;
       }),
     );
 }

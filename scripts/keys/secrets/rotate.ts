@@ -2,8 +2,8 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted } from "../../command/interrupt";
-import { until } from "../../procedure/until";
+import { Interrupted } from "../../command/errors";
+import { pollUntil } from "../../command/poll";
 import { putSecrets } from "./fill";
 import { readPaths, stateOf, type KeyValue } from "./state";
 import { derivationOf, generatedValue } from "./values";
@@ -266,7 +266,7 @@ async function within(
 ): Promise<number> {
   const began = clock.now();
   await act();
-  if (!(await until(done, Boolean, { ms: WELL_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock })))
+  if (!(await pollUntil(done, Boolean, { ms: WELL_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock })))
     throw new Error(`for ${WELL_WITHIN_MS / 1_000} s ${problem}`);
   return clock.now() - began;
 }

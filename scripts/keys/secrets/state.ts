@@ -3,7 +3,7 @@ import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsToken } from "../../../runtime/guardian/destination.mjs";
-import { UnexpectedAnswer } from "../../systems/http";
+import { UnexpectedResponse } from "../../systems/http";
 import { undeleteCommand, type VaultClient, type VaultSecret } from "../../systems/vault";
 import { derivationOf } from "./values";
 
@@ -54,7 +54,7 @@ export async function readPaths(env: Environment, vault: KeyValue): Promise<Read
       try {
         return [path, await vault.readSecret(env.vault.kvMount, path)];
       } catch (error) {
-        if (error instanceof UnexpectedAnswer && error.status === 403) return [path, "unreadable"];
+        if (error instanceof UnexpectedResponse && error.status === 403) return [path, "unreadable"];
         throw error;
       }
     }),

@@ -1,5 +1,5 @@
 /** What Vault lacks, for people; never a value. */
-import { counted } from "../../deploy/preview/words";
+import { pluralize } from "../../command/format";
 import { needsOf, type SecretsState, type SecretState } from "./state";
 
 const STATES = {
@@ -53,9 +53,9 @@ export function stateText(mount: string, state: SecretsState): string {
     ...[...state.deletedPaths.keys()].map(
       (path) => `  ${mount}/${path} is deleted and can be restored; its readers wait for it`,
     ),
-    `${there} of ${counted(state.secrets.length, "secret")} are in Vault; ` +
+    `${there} of ${pluralize(state.secrets.length, "secret")} are in Vault; ` +
       (exitCodeOf(state) === 0
         ? "nothing that is required is missing"
-        : `${counted(lacking, "required one")} ${exitCodeOf(state) === 1 ? "missing or stale" : "not to be seen"}`),
+        : `${pluralize(lacking, "required one")} ${exitCodeOf(state) === 1 ? "missing or stale" : "not to be seen"}`),
   ].join("\n");
 }

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { Secret } from "../../../contracts/secrets";
 import { appDatabaseUrl } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
-import { computeAdminKey, openAdminKey, parseInstanceSecret } from "../../data/convex/admin-key";
+import { computeAdminKey, openAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 
 /** Fields whose form another program prescribes. */
 const FORMS: Readonly<Record<string, () => string>> = {

@@ -11,12 +11,13 @@ import { labClients } from "../../systems/lab/clients";
 import { ACTIONS, Breaker, DEFAULT_DELAY, type Action, type JobControl } from "./breaker";
 import { describeBroken } from "./ledger";
 import { CONSUL, NOMAD_SERVERS } from "./targets";
-import { framed, type Surroundings } from "../../command/frame";
-import { duration } from "../../command/options";
-import { STATUS } from "../../command/status";
-import { labOf } from "../../systems/doors";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { parseDuration } from "../../command/options";
+import { EXIT } from "../../command/exit-codes";
+import { requireLab } from "../../systems/connect";
 
-export interface BreakSurroundings extends Surroundings {
+export interface BreakDependencies extends CommandIo {
   /** @default the engine of this machine */
   readonly breaker?: (env: Environment, lab: Lab) => Breaker;
 }
@@ -48,12 +49,8 @@ function jobControl(env: Environment, lab: Lab): JobControl {
   };
 }
 
-export function registerBreak(
-  lab: Command,
-  environment: () => Environment,
-  surroundings: BreakSurroundings = {},
-): void {
-  const { breaker = labBreaker } = surroundings;
+export function registerBreak(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
+  const { breaker = labBreaker } = io;
   lab
     .command("break")
     .description("stop, kill, pause, cut off, slow down or restart machines or jobs of the lab")
@@ -63,27 +60,29 @@ export function registerBreak(
       `machines, ${CONSUL} (all three servers), ${NOMAD_SERVERS} (partition only), or jobs (kill, pause, restart)`,
     )
     .addOption(
-      new Option("--for <time>", "heal by itself after that time, for example 30s; also on Ctrl-C").argParser(duration),
+      new Option("--for <time>", "heal by itself after that time, for example 30s; also on Ctrl-C").argParser(
+        parseDuration,
+      ),
     )
     .addOption(
       new Option("--delay <time>", "for slow: how long each packet waits")
-        .argParser(duration)
+        .argParser(parseDuration)
         .default(DEFAULT_DELAY, `${DEFAULT_DELAY}`),
     )
     .addHelpText("after", EXAMPLES)
     .action(
-      framed(environment, surroundings, { interrupt: {} })(
+      createActionFactory(environment, io, { interrupt: {} })(
         async (
           { env, write, signal },
           action: Action,
           names: string[],
           { for: time, delay }: { readonly for?: Duration; readonly delay: Duration },
         ) => {
-          const faults = breaker(env, labOf(env));
+          const faults = breaker(env, requireLab(env));
           if (!time) {
             const broken = await faults.break(action, names, { delay }, write);
             if (broken.length > 0) write("recorded; undo with: npm run gvfx -- lab heal");
-            return STATUS.well;
+            return EXIT.ok;
           }
           if (action === "restart")
             throw new Error("a restart is over at once, so there is nothing to heal later; remove --for");
@@ -92,24 +91,24 @@ export function registerBreak(
           write(`heals by itself in ${time}; Ctrl-C heals at once`);
           await pause(time.milliseconds, undefined, { signal }).catch(() => undefined);
           await faults.heal({ entries: broken }, write);
-          return signal.aborted ? STATUS.interrupted : STATUS.well;
+          return signal.aborted ? EXIT.interrupted : EXIT.ok;
         },
       ),
     );
 }
 
-export function registerHeal(lab: Command, environment: () => Environment, surroundings: BreakSurroundings = {}): void {
-  const { breaker = labBreaker } = surroundings;
+export function registerHeal(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
+  const { breaker = labBreaker } = io;
   lab
     .command("heal")
     .description("undo the faults of break: all of them, or those of the given names")
     .argument("[name...]", "names as given to break")
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
+        io,
       )(async ({ env, write }, names: string[]) => {
-        const faults = breaker(env, labOf(env));
+        const faults = breaker(env, requireLab(env));
         const healed = await faults.heal(names.length > 0 ? { names } : {}, write);
         const left = faults.ledger.read();
         if (healed.length === 0)

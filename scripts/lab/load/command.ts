@@ -2,9 +2,10 @@
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { framed, type Surroundings } from "../../command/frame";
-import { positive, share } from "../../command/options";
-import { STATUS } from "../../command/status";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { parsePositiveNumber, parseRatio } from "../../command/options";
+import { EXIT } from "../../command/exit-codes";
 import { startLoad } from "./generator";
 import { textResult } from "./tally";
 
@@ -19,20 +20,20 @@ interface LoadFlags {
 }
 
 /** Hidden: for tests of deploys, and for their authors. Exit status 1 when any request failed. */
-export function registerLoad(lab: Command, environment: () => Environment, surroundings: Surroundings = {}): void {
+export function registerLoad(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
   lab
     .command("load", { hidden: true })
     .description("send requests at a constant rate to a service and count what failed; nothing is repeated")
     .requiredOption("--url <url>", "where the service is, for example http://127.0.0.1:18787")
-    .addOption(new Option("--rate <n>", "requests a second").argParser(positive).default(200))
-    .addOption(new Option("--seconds <n>", "how long").argParser(positive).default(30))
-    .addOption(new Option("--post <share>", "share of POSTs, for example 30%").argParser(share).default(0, "0%"))
+    .addOption(new Option("--rate <n>", "requests a second").argParser(parsePositiveNumber).default(200))
+    .addOption(new Option("--seconds <n>", "how long").argParser(parsePositiveNumber).default(30))
+    .addOption(new Option("--post <share>", "share of POSTs, for example 30%").argParser(parseRatio).default(0, "0%"))
     .option("--post-path <path>", "where POSTs go", "/")
     .option("--read <path...>", "what GETs read, in turn", ["/health"])
     .option("--token <token>", "Bearer token")
     .option("--json", "print the result as JSON", false)
     .action(
-      framed(environment, surroundings, { interrupt: {} })(async ({ answer, signal }, flags: LoadFlags) => {
+      createActionFactory(environment, io, { interrupt: {} })(async ({ printResult, signal }, flags: LoadFlags) => {
         const { done } = startLoad({
           url: flags.url,
           rate: flags.rate,
@@ -45,8 +46,8 @@ export function registerLoad(lab: Command, environment: () => Environment, surro
           signal,
         });
         const result = await done;
-        answer(result, () => textResult(result));
-        return result.failed > 0 || result.sent === 0 ? STATUS.notWell : STATUS.well;
+        printResult(result, () => textResult(result));
+        return result.failed > 0 || result.sent === 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 }

@@ -4,31 +4,28 @@ import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
 import { OUTAGES, outageTable, passed, runOutage, type Outage, type OutageResult, type OutageSources } from "./outage";
 import { labOutageSources } from "./sources";
-import { framed, type Surroundings } from "../../command/frame";
-import { positive, someOf } from "../../command/options";
-import { STATUS } from "../../command/status";
-import { labOf } from "../../systems/doors";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { parsePositiveNumber, parseSubset } from "../../command/options";
+import { EXIT } from "../../command/exit-codes";
+import { requireLab } from "../../systems/connect";
 
-export interface OutagesSurroundings extends Surroundings {
+export interface OutagesDependencies extends CommandIo {
   /** @default the lab of this machine */
   readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageSources>;
 }
 
-export function registerOutages(
-  lab: Command,
-  environment: () => Environment,
-  surroundings: OutagesSurroundings = {},
-): void {
-  const { sources = labOutageSources } = surroundings;
+export function registerOutages(lab: Command, environment: () => Environment, io: OutagesDependencies = {}): void {
+  const { sources = labOutageSources } = io;
   lab
     .command("outages")
     .description(
       "take Consul, OpenBao and the quorum of Nomad's servers away in turn, and see that every task runs on and all gets well after",
     )
-    .addOption(new Option("--minutes <n>", "how long each is away").argParser(positive).default(10))
+    .addOption(new Option("--minutes <n>", "how long each is away").argParser(parsePositiveNumber).default(10))
     .addOption(
       new Option("--only <names>", `some of ${OUTAGES.join(",")}`)
-        .argParser(someOf("outage", OUTAGES))
+        .argParser(parseSubset("outage", OUTAGES))
         .default(OUTAGES, OUTAGES.join(",")),
     )
     .option("--json", "print the results as JSON, and nothing else", false)
@@ -37,23 +34,23 @@ export function registerOutages(
       "\nExit status: 0 when no task was restarted and all was well within 3 minutes, each time; 1 when not. Ctrl-C brings back what is away.",
     )
     .action(
-      framed(environment, surroundings, { interrupt: {} })(
+      createActionFactory(environment, io, { interrupt: {} })(
         async (
-          { env, answer, json, write, signal },
+          { env, printResult, json, write, signal },
           { minutes, only }: { readonly minutes: number; readonly only: readonly Outage[] },
         ) => {
           const began = Date.now();
           const say = json
             ? () => undefined
             : (line: string): void => write(`[${((Date.now() - began) / 1_000).toFixed(0).padStart(5)} s] ${line}`);
-          const seen = await sources(env, labOf(env), say);
+          const seen = await sources(env, requireLab(env), say);
           const results: OutageResult[] = [];
           for (const outage of only)
             if (!signal.aborted)
               results.push(await runOutage(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
           const all = results.every(passed);
-          answer({ passed: all, results }, () => `\n${outageTable(results)}${details(results)}`);
-          return signal.aborted ? STATUS.interrupted : all ? STATUS.well : STATUS.notWell;
+          printResult({ passed: all, results }, () => `\n${outageTable(results)}${details(results)}`);
+          return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
         },
       ),
     );

@@ -1,7 +1,7 @@
 /** The lab of this machine, as outages see it. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment, Lab } from "../../../environments/schema";
-import { doorTo } from "../../systems/doors";
+import { connect } from "../../systems/connect";
 import { labAccess } from "../../systems/lab/credentials";
 import { labBreaker } from "../break/command";
 import { Engine } from "../../systems/docker";
@@ -37,7 +37,7 @@ export async function labOutageSources(
   if (!nomad)
     throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
   // Now: while OpenBao is away nobody can read it.
-  const token = await secretValue(doorTo(env), "API_TOKEN");
+  const token = await secretValue(connect(env), "API_TOKEN");
   const away = new Map<Outage, Awaited<ReturnType<typeof breaker.break>>>();
 
   const containers = async (): Promise<Map<string, string>> => {

@@ -1,6 +1,6 @@
 /** Asks the engine for the machines, and the platform in them how it is. */
 import type { Environment, Lab } from "../../../environments/schema";
-import { doorTo } from "../../systems/doors";
+import { connect } from "../../systems/connect";
 import { platformSources } from "../../health/status/sources";
 import { lookAtPlatform } from "../../health/status/look";
 import type { PlatformSeen } from "../../health/status/report";
@@ -28,7 +28,7 @@ export async function collectStatus(
   const machines = labMachines(env, lab);
   const [states, platform] = await Promise.all([
     engine.inspect(machines.map(({ container }) => container)),
-    isUp ? lookAtPlatform(platformSources(doorTo(env, {}, undefined, engine))) : notUp(env),
+    isUp ? lookAtPlatform(platformSources(connect(env, {}, undefined, engine))) : notUp(env),
   ]);
   const ofMachine = new Map(states.map((state) => [state.name, state]));
   return labStatus({

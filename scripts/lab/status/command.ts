@@ -1,15 +1,16 @@
 /** `gvfx lab status`: is all well, and if not, what helps? */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../../environments/schema";
-import { framed, type Surroundings } from "../../command/frame";
-import { STATUS } from "../../command/status";
+import { createActionFactory } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { EXIT } from "../../command/exit-codes";
 import { claimProblems, readClaims, type ClaimsSeen } from "../../health/status/claims";
-import { doorTo, helpOf, labOf } from "../../systems/doors";
+import { connect, commandHints, requireLab } from "../../systems/connect";
 import { collectStatus } from "./collect";
 import { isWell, type LabStatus } from "./report";
 import { textStatus } from "./text";
 
-export interface StatusSurroundings extends Surroundings {
+export interface StatusDependencies extends CommandIo {
   /** @default what engine, Consul, OpenBao and Nomad answer */
   readonly collect?: (env: Environment, lab: Lab) => Promise<LabStatus>;
 }
@@ -19,29 +20,25 @@ async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus 
   const status = await collectStatus(env, lab);
   // An unreachable Consul is already among the problems.
   if ("error" in status.consul) return status;
-  const { claims } = await readClaims(doorTo(env));
-  return { ...status, claims, problems: [...status.problems, ...claimProblems(claims, helpOf(env))] };
+  const { claims } = await readClaims(connect(env));
+  return { ...status, claims, problems: [...status.problems, ...claimProblems(claims, commandHints(env))] };
 }
 
-export function registerStatus(
-  lab: Command,
-  environment: () => Environment,
-  surroundings: StatusSurroundings = {},
-): void {
-  const { collect = collectWithClaims } = surroundings;
+export function registerStatus(lab: Command, environment: () => Environment, io: StatusDependencies = {}): void {
+  const { collect = collectWithClaims } = io;
   lab
     .command("status")
     .description("machines, cluster and jobs, and what is not well about them")
     .option("--json", "print it as JSON", false)
     .addHelpText("after", "\nExit status: 0 when all is well, 1 when not.")
     .action(
-      framed(
+      createActionFactory(
         environment,
-        surroundings,
-      )(async ({ env, answer }) => {
-        const status = await collect(env, labOf(env));
-        answer(status, () => textStatus(status));
-        return isWell(status) ? STATUS.well : STATUS.notWell;
+        io,
+      )(async ({ env, printResult }) => {
+        const status = await collect(env, requireLab(env));
+        printResult(status, () => textStatus(status));
+        return isWell(status) ? EXIT.ok : EXIT.failed;
       }),
     );
 }

@@ -1,6 +1,6 @@
 /** What the lab is like, as data, and what is not well about it. Pure: what was seen comes in, lines for people go out. */
 import { jobsOf, platformProblems, type JobStatus, type PlatformSeen, type Problem } from "../../health/status/report";
-import { labHelp } from "../../systems/lab/help";
+import { labHints } from "../../systems/lab/hints";
 import { describeBroken, type Broken } from "../break/ledger";
 
 export interface MachineStatus {
@@ -33,7 +33,7 @@ export function labStatus(seen: LabSeen): LabStatus {
   return {
     ...seen,
     jobs,
-    problems: [...machineProblems(seen), ...platformProblems(seen, jobs, labHelp(seen.expected.namespace))],
+    problems: [...machineProblems(seen), ...platformProblems(seen, jobs, labHints(seen.expected.namespace))],
   };
 }
 

@@ -1,5 +1,5 @@
 /** The lab's status for people. */
-import { rows } from "../../command/rows";
+import { formatTable } from "../../command/format";
 import { claimsText, type ClaimsSeen } from "../../health/status/claims";
 import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";
 import type { LabStatus } from "./report";
@@ -9,7 +9,7 @@ export function textStatus(status: LabStatus & Partial<ClaimsSeen>): string {
   return [
     ...alarmText(status),
     "Machines",
-    ...rows(
+    ...formatTable(
       machines.map(({ name, address, state, restarts, health }) => [
         name,
         address,

@@ -2,14 +2,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { framed, jsonText, type Surroundings, type Task } from "../../command/frame";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { formatJson, parseJson } from "../../command/json";
 import { gvfxFor } from "../../command/invocation";
-import { parseJson } from "../../command/json";
-import { STATUS } from "../../command/status";
+import { EXIT } from "../../command/exit-codes";
 import { EXIT_CODES } from "../../health/doctor/report";
-import { claimsOf } from "../../procedure/claimed";
-import { unended, type Held } from "../../procedure/claims";
-import type { Door } from "../../systems/door";
+import { openClaims } from "../../procedure/open-claims";
+import { listUnfinished, type HeldClaim } from "../../procedure/claims";
+import type { Connection } from "../../systems/connection";
 import { cutoverLedger, cutoverWorld, dataMoveVerdict, type CutoverAccess } from "./cutover-world";
 import { planSchema, sha256, type Direction, type Plan } from "./entry";
 import { execute, type Execution } from "./executor";
@@ -22,9 +23,9 @@ import { cutoverSteps } from "./steps/all";
 import { cutoverStatus, textExecution, textPlan, textStatus } from "./text";
 import type { CutoverWorld } from "./world";
 
-export interface CutoverSurroundings extends Surroundings {
+export interface CutoverDependencies extends CommandIo {
   /** @default the environment's */
-  readonly open?: (door: Door, access: CutoverAccess) => Opened;
+  readonly open?: (connection: Connection, access: CutoverAccess) => Opened;
 }
 
 /** What a command works with; nothing is asked before it is called. */
@@ -32,7 +33,7 @@ export interface Opened {
   readonly ledger: Ledger;
   readonly settings: CutoverSettings;
   dataMove(): Promise<string>;
-  claim(direction: Direction): Promise<Held>;
+  claim(direction: Direction): Promise<HeldClaim>;
   /** Other unfinished work, begun on any machine: one sentence each. */
   others(): Promise<readonly string[]>;
   /** Ends the claim of a finished cutover, in case its process was killed before it did. */
@@ -55,19 +56,19 @@ interface RunFlags {
   readonly data?: boolean;
 }
 
-export function cutoverCommand(environment: () => Environment, surroundings: CutoverSurroundings = {}): Command {
-  const { open = inEarnest } = surroundings;
+export function cutoverCommand(environment: () => Environment, io: CutoverDependencies = {}): Command {
+  const { open = inEarnest } = io;
   const command = new Command("cutover")
     .description("the move from legacy to Nomad in gated steps that can be stopped, resumed and undone anywhere")
     .addHelpText("after", CREDENTIALS);
-  const run = framed(environment, surroundings, {
-    interrupt: { heard: () => "stopping at the next safe point; the same command continues from there" },
+  const run = createActionFactory(environment, io, {
+    interrupt: { notice: () => "stopping at the next safe point; the same command continues from there" },
   });
-  const opened = ({ door, complain: say, signal }: Task): Opened => open(door, { say, signal });
+  const opened = ({ connection, logError: say, signal }: CommandContext): Opened => open(connection, { say, signal });
 
   /** With a signal of its own: an interrupt has aborted the task's signal. */
-  const now = ({ door }: Task): Promise<string> => {
-    const { settings, world } = open(door, { say: () => undefined, signal: AbortSignal.timeout(LOOK_LIMIT_MS) });
+  const now = ({ connection }: CommandContext): Promise<string> => {
+    const { settings, world } = open(connection, { say: () => undefined, signal: AbortSignal.timeout(LOOK_LIMIT_MS) });
     return Promise.resolve()
       .then(() => seeNow(world()))
       .then(
@@ -77,7 +78,7 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
   };
 
   const planned = async (
-    { env, now }: Task,
+    { env, now }: CommandContext,
     { ledger, settings, dataMove }: Opened,
     direction: Direction,
     data = false,
@@ -97,8 +98,12 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
     });
   };
 
-  const perform = async (task: Task, direction: Direction, { plan: file, accept, data }: RunFlags): Promise<number> => {
-    const { complain, write, signal } = task;
+  const perform = async (
+    task: CommandContext,
+    direction: Direction,
+    { plan: file, accept, data }: RunFlags,
+  ): Promise<number> => {
+    const { logError, write, signal } = task;
     const here = opened(task);
     const { ledger, settings } = here;
     mustBeAcceptable(accept, settings);
@@ -107,13 +112,13 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
         ? await planned(task, here, direction, data)
         : { plan: readPlan(file, direction, settings), done: [] };
     if ("problems" in plan) {
-      complain(plan.problems.join("\n"));
+      logError(plan.problems.join("\n"));
       if (plan.atItsEnd) await here.endClaim();
-      return plan.atItsEnd ? STATUS.well : STATUS.notWell;
+      return plan.atItsEnd ? EXIT.ok : EXIT.failed;
     }
     const { all } = cutoverSteps(settings);
     const world = here.world();
-    complain(textPlan(plan, all));
+    logError(textPlan(plan, all));
     const execution = await execute({
       plan: plan.plan,
       ledger,
@@ -122,7 +127,7 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
       claim: () => here.claim(direction),
       triggers: () => world.triggers(),
       accept,
-      say: complain,
+      say: logError,
       signal,
     });
     write(textExecution(execution, direction, settings));
@@ -143,17 +148,17 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
     )
     .action(
       run(async (task, { rollBack, data, save }: PlanFlags) => {
-        const { json, write, complain } = task;
+        const { json, write, logError } = task;
         const here = opened(task);
         const plan = await planned(task, here, rollBack ? "roll-back" : "forward", data);
         if ("problems" in plan) {
-          if (json) write(jsonText(plan));
-          else complain(plan.problems.join("\n"));
-          return STATUS.notWell;
+          if (json) write(formatJson(plan));
+          else logError(plan.problems.join("\n"));
+          return EXIT.failed;
         }
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
-        task.answer(plan, () => textPlan(plan, cutoverSteps(here.settings).all));
-        return STATUS.well;
+        task.printResult(plan, () => textPlan(plan, cutoverSteps(here.settings).all));
+        return EXIT.ok;
       }),
     );
 
@@ -207,24 +212,25 @@ export function cutoverCommand(environment: () => Environment, surroundings: Cut
         const others = await here.others();
         const isOpen = status.state === "stopped" || status.state === "open" || others.length > 0;
         const runs = isOpen ? await now(task) : undefined;
-        task.answer({ environment: name, ...status, others, now: runs }, () =>
+        task.printResult({ environment: name, ...status, others, now: runs }, () =>
           [textStatus(name, status), ...others, ...(runs ? [runs] : [])].join("\n"),
         );
-        return isOpen ? STATUS.notWell : STATUS.well;
+        return isOpen ? EXIT.failed : EXIT.ok;
       }),
     );
   return command;
 }
 
-function inEarnest(door: Door, access: CutoverAccess): Opened {
+function inEarnest(connection: Connection, access: CutoverAccess): Opened {
   return {
-    ledger: cutoverLedger(door),
-    settings: cutoverSettings(door.env),
-    dataMove: () => dataMoveVerdict(door),
-    claim: (direction) => claimsOf(door, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
-    others: async () => unended(await claimsOf(door).all(), gvfxFor(door.env.name), [CUTOVER]),
-    endClaim: () => claimsOf(door).end(CUTOVER),
-    world: () => cutoverWorld(door, access),
+    ledger: cutoverLedger(connection),
+    settings: cutoverSettings(connection.env),
+    dataMove: () => dataMoveVerdict(connection),
+    claim: (direction) =>
+      openClaims(connection, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
+    others: async () => listUnfinished(await openClaims(connection).all(), gvfxFor(connection.env.name), [CUTOVER]),
+    endClaim: () => openClaims(connection).end(CUTOVER),
+    world: () => cutoverWorld(connection, access),
   };
 }
 
@@ -235,7 +241,7 @@ function exitCode(execution: Execution): number {
     case "stopped":
       return EXIT_CODES[execution.verdict];
     case "interrupted":
-      return STATUS.interrupted;
+      return EXIT.interrupted;
     default:
       return 1;
   }

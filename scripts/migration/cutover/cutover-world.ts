@@ -21,7 +21,7 @@ import { keptMoves } from "../data-move/last-move";
 import { checkedSnapshots } from "../data-move/world/checked-snapshots";
 import type { Keys } from "../data-move/world";
 import { consulKeys } from "../data-move/world/keys";
-import { hostCommands } from "../data-move/world/legacy";
+import { hostCommands } from "../../systems/legacy/connect";
 import { silentProgress } from "../../command/progress";
 import { foldChecks, type Checked } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
@@ -30,8 +30,8 @@ import { secretsOf, withoutCredentials } from "../../systems/credentials";
 import { redacted } from "../../health/doctor/report";
 import { bounded, runChecks } from "../../health/doctor/runner";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
-import type { Door } from "../../systems/door";
-import { isDisposable } from "../../systems/doors";
+import type { Connection } from "../../systems/connection";
+import { isDisposable } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
 import { readGuardian, triggersOf } from "./guardian";
@@ -61,11 +61,11 @@ export interface CutoverAccess {
   readonly signal: AbortSignal;
 }
 
-/** @throws Missing, or Error when a lab is not up */
-export function cutoverLedger(door: Door): NomadLedger {
+/** @throws MissingCredential, or Error when a lab is not up */
+export function cutoverLedger(connection: Connection): NomadLedger {
   return new NomadLedger({
-    variables: new NomadVariables(door.nomad("cutover-operator")),
-    folder: join(".gvfx", door.env.name, "cutover"),
+    variables: new NomadVariables(connection.nomad("cutover-operator")),
+    folder: join(".gvfx", connection.env.name, "cutover"),
     by: `${userInfo().username}@${hostname()}`,
     pid: process.pid,
     alive: isAlive,
@@ -73,24 +73,24 @@ export function cutoverLedger(door: Door): NomadLedger {
 }
 
 /** Evidence of the gate "data-move", which a plan of the way forward needs. */
-export async function dataMoveVerdict(door: Door): Promise<string> {
-  return (await evidenceKeys(door).evidence()).verdict ?? "none";
+export async function dataMoveVerdict(connection: Connection): Promise<string> {
+  return (await evidenceKeys(connection).evidence()).verdict ?? "none";
 }
 
-function evidenceKeys(door: Door): Omit<Keys, "hold" | "end"> {
-  const { addresses, token, transport } = door.consul();
-  return consulKeys(addresses, token, kvPaths(door.env.nomad.namespace), transport);
+function evidenceKeys(connection: Connection): Omit<Keys, "hold" | "end"> {
+  const { addresses, token, transport } = connection.consul();
+  return consulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
 }
 
-/** @throws Missing, or Error when a lab is not up */
-export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): CutoverWorld {
-  const { env, variables } = door;
+/** @throws MissingCredential, or Error when a lab is not up */
+export function cutoverWorld(connection: Connection, { say, signal }: CutoverAccess): CutoverWorld {
+  const { env, variables } = connection;
   const settings = cutoverSettings(env);
   const paths = kvPaths(env.nomad.namespace);
-  const consul = door.consul();
+  const consul = connection.consul();
   const kv = new ConsulKv(consul.addresses, consul.token, consul.transport);
-  const evidence = evidenceKeys(door);
-  const nomad = new NomadVariables(door.nomad("cutover-operator"));
+  const evidence = evidenceKeys(connection);
+  const nomad = new NomadVariables(connection.nomad("cutover-operator"));
   const quiet = withoutCredentials(variables);
   const on =
     (machine: SshTarget): WorkerMachine["run"] =>
@@ -112,17 +112,17 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
     startFrontend: legacy.commands.startFrontend,
     stopFrontend: legacy.commands.stopFrontend,
     frontendUrl: `http://127.0.0.1:${legacy.ports.frontend}/`,
-    run: on(door.machine(LEGACY)),
+    run: on(connection.machine(LEGACY)),
     wait: (ms) => pause(ms, undefined, { signal }),
   });
   const workers = () =>
     seeWorkers({
-      machines: workerMachines(door).map((machine) => ({ name: machine.name, run: on(machine) })),
+      machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: on(machine) })),
       exchange: exchangeHosts(env.tuning.worker),
     });
   return {
     legacy: legacyHost,
-    lease: workerLease(leaseAccess(door).sources, leaseCommands(env)),
+    lease: workerLease(leaseAccess(connection).sources, leaseCommands(env)),
     async switches() {
       const [owner, traffic, sections] = await Promise.all(
         [paths.workerOwner, paths.traffic, paths.sections].map(read),
@@ -132,9 +132,9 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
     setSwitch: (name, to) => kv.set(paths[name], to),
     doctor: async (ended) => {
       const looks = await Promise.all([
-        doctorChecks(door, ended),
+        doctorChecks(connection, ended),
         preflightChecks({
-          nomad: new NomadApi(until(door.nomad("cutover-operator"), ended)),
+          nomad: new NomadApi(until(connection.nomad("cutover-operator"), ended)),
           servers: env.nodes.length + 1,
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
@@ -142,7 +142,7 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
             ? {
                 egress: {
                   addresses: env.egress.addresses,
-                  legacy: () => publicAddress(env.egress!.askedAt, on(door.machine(LEGACY))),
+                  legacy: () => publicAddress(env.egress!.askedAt, on(connection.machine(LEGACY))),
                 },
               }
             : {}),
@@ -156,9 +156,9 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
     dataMove: async () => dataMoveSeen(await evidence.evidence(), movesFolder(env.name)),
     snapshotKept: (path) => snapshotKept(path, check),
-    ...acceptanceGates(door, settings),
+    ...acceptanceGates(connection, settings),
     async coverage(ended) {
-      const { data } = backfillAccess(door, "nomad", ended);
+      const { data } = backfillAccess(connection, "nomad", ended);
       return coverageOutcome(
         await measureCoverage(data, {
           environment: env.name,
@@ -172,7 +172,7 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
       );
     },
     workers,
-    traffic: (requests, ended) => seeTraffic({ urls: gatewayUrls(door), requests, signal: ended }),
+    traffic: (requests, ended) => seeTraffic({ urls: gatewayUrls(connection), requests, signal: ended }),
     guardianEntries: (since) => guardianEntries(nomad, since),
     triggers: async () => triggersOf(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
     dataBack: (ended, claim) =>
@@ -182,7 +182,7 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
         kept: keptMoves(movesFolder(env.name)),
         mover: async ({ journal, folder }) => {
           const [start] = journal.entries();
-          const world = await moveWorld(door, {
+          const world = await moveWorld(connection, {
             checkout: variables.GVFX_APP_SOURCE?.trim() || undefined,
             acceptMixedNumbers: start?.event === "start" && start.options.acceptMixedNumbers === true,
             progress: silentProgress,
@@ -214,14 +214,14 @@ export function cutoverWorld(door: Door, { say, signal }: CutoverAccess): Cutove
 }
 
 /** Every machine that can run a worker, once: legacy may be on one of the app nodes. In a lab it shares the node's address alone, not its processes. */
-function workerMachines({ env, machine }: Door): SshTarget[] {
+function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));
   return env.legacy.host.node === undefined || isDisposable(env) ? [...nodes, machine(LEGACY)] : nodes;
 }
 
-async function doctorChecks(door: Door, ended: AbortSignal): Promise<Checked[]> {
-  const { env, variables } = door;
-  const credentials = door.credentials();
+async function doctorChecks(connection: Connection, ended: AbortSignal): Promise<Checked[]> {
+  const { env, variables } = connection;
+  const credentials = connection.credentials();
   const { signal, release } = bounded(DOCTOR_LIMIT, ended);
   try {
     const results = await runChecks(
@@ -232,8 +232,8 @@ async function doctorChecks(door: Door, ended: AbortSignal): Promise<Checked[]> 
       createContext(env, credentials, {
         signal,
         sshVariables: withoutCredentials(variables),
-        identityFile: door.identityFile(),
-        reach: door.reach,
+        identityFile: connection.identityFile(),
+        reach: connection.reach,
       }),
       { signal },
     );

@@ -4,8 +4,8 @@
  * continues. All decisions are the plan's and the gates'.
  */
 import { setMaxListeners } from "node:events";
-import type { Outcome } from "../../health/doctor/check";
-import type { Held } from "../../procedure/claims";
+import type { Outcome } from "../../command/outcome";
+import type { HeldClaim } from "../../procedure/claims";
 import { declareDowntime } from "../downtime";
 import { headOf, NO_ENTRY, type Entry, type EntryBody, type Plan } from "./entry";
 import type { Ledger, LockHolder } from "./ledger";
@@ -16,8 +16,8 @@ import type { Step, StepOutcome } from "./step";
 export interface ExecutionOptions<World> {
   readonly plan: Plan;
   readonly ledger: Ledger;
-  /** Keeps away other commands that change who writes, while the cutover is half done. @throws Refusal that says what is under way @default the caller has a claim */
-  readonly claim?: () => Promise<Held>;
+  /** Keeps away other commands that change who writes, while the cutover is half done. @throws UserError that says what is under way @default the caller has a claim */
+  readonly claim?: () => Promise<HeldClaim>;
   readonly world: World;
   /** Every step that a plan may name. */
   readonly steps: readonly Step<World>[];
@@ -61,7 +61,7 @@ export async function execute<World>(options: ExecutionOptions<World>): Promise<
       setMaxListeners(0, signal);
       return await performPlan({ ...options, signal }, claim);
     } finally {
-      if (claim) await ((await mayBeHalfDone(options)) ? claim.rest() : claim.release());
+      if (claim) await ((await mayBeHalfDone(options)) ? claim.suspend() : claim.release());
     }
   } finally {
     await lock.release();
@@ -75,7 +75,7 @@ const mayBeHalfDone = <World>({ ledger, steps }: ExecutionOptions<World>): Promi
     () => true,
   );
 
-async function performPlan<World>(options: ExecutionOptions<World>, claim: Held | undefined): Promise<Execution> {
+async function performPlan<World>(options: ExecutionOptions<World>, claim: HeldClaim | undefined): Promise<Execution> {
   const { plan, ledger, world, steps, triggers, accept, say, signal } = options;
   const toDo = plan.steps.map((id) => stepOf(steps, id));
   const entries = [...(await ledger.entries())];

@@ -1,6 +1,6 @@
 /** What the guardian wrote, as the gates read it. Pure. */
 import { z } from "zod";
-import { fail, inconclusive, type Outcome } from "../../health/doctor/check";
+import { fail, inconclusive, type Outcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianSeen } from "./world";
 

@@ -1,6 +1,6 @@
 /** Whether a cutover has left something in between legacy and Nomad, as its ledger says. */
 import type { Claim } from "../../procedure/claims";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { cutoverLedger } from "./cutover-world";
 import type { Direction, Entry } from "./entry";
 import { cutoverSettings } from "./settings";
@@ -33,18 +33,18 @@ export function isHalfDone(
 
 /** The claim that a cutover has by its ledger alone: versions before this one wrote no other. */
 export async function cutoverClaim(
-  door: Door,
+  connection: Connection,
   say: (line: string) => void = () => undefined,
 ): Promise<Claim | undefined> {
   let entries;
   try {
-    entries = await cutoverLedger(door).entries();
+    entries = await cutoverLedger(connection).entries();
   } catch (error) {
     say(`whether a cutover is under way was not seen: ${(error as Error).message}`);
     return undefined;
   }
   const began = entries.findLast(({ body }) => body.kind === "plan");
-  if (began?.body.kind !== "plan" || !isHalfDone(entries, cutoverSteps(cutoverSettings(door.env)).all))
+  if (began?.body.kind !== "plan" || !isHalfDone(entries, cutoverSteps(cutoverSettings(connection.env)).all))
     return undefined;
   const kind = began.body.plan.direction === "forward" ? "cutover" : "roll-back";
   return { kind, id: CUTOVER, by: began.by, since: began.at, run: began.hash, beat: null };

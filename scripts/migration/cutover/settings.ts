@@ -4,7 +4,7 @@ import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { moveSettings } from "../data-move/settings";
 import { gvfxFor } from "../../command/invocation";
-import { helpOf } from "../../systems/doors";
+import { commandHints } from "../../systems/connect";
 import { leaseCommands } from "../../worker/lease-access";
 import { FAILOVER_BUDGET } from "./watch-progress";
 
@@ -85,8 +85,8 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       coverage: `${gvfx} data coverage --gold`,
       backfill: `${gvfx} data backfill --gold`,
       sections: `${gvfx} sections`,
-      diff: helpOf(env).diffStack,
-      deploy: helpOf(env).deployStack,
+      diff: commandHints(env).diffStack,
+      deploy: commandHints(env).deployStack,
       seeLegacyWorker: lease.seeLegacy,
     },
   };

@@ -1,8 +1,9 @@
 /** What a step of the cutover is. Each may be performed again after it broke off anywhere: it looks first, and changes what is not so yet. */
 import type { Duration } from "../../../contracts/units";
-import type { Outcome } from "../../health/doctor/check";
+import type { Outcome } from "../../command/outcome";
 import type { DowntimeClaim } from "../downtime";
 import type { Facts } from "./entry";
+import type { StepText } from "../../procedure/step";
 
 /** check: looks alone, and is looked at again whenever a step after it is still to be done. change: makes something so, and proves it. */
 export type StepKind = "check" | "change";
@@ -11,19 +12,6 @@ export type StepOutcome = Outcome & { readonly facts?: Facts };
 
 /** Marks the outcome of a change step that changed nothing, so that it leaves no claim. */
 export const markUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
-
-/** The operator's words for a step: error messages, `gvfx cutover status` and the runbooks all take them from here. */
-export interface StepText {
-  readonly title: string;
-  /** What is true once it passed. */
-  readonly proves: string;
-  /** What an operator sees when all is well. */
-  readonly normal: string;
-  /** Commands with which to look oneself. */
-  readonly look: readonly string[];
-  /** What to do when it does not pass, in order. */
-  readonly otherwise: readonly string[];
-}
 
 export interface Step<World, Id extends string = string> extends StepText {
   readonly id: Id;

@@ -1,7 +1,7 @@
 /** What a cutover sees and changes: an interface to the real machines, or to memory in tests. Looking changes nothing; every change may be repeated. */
-import type { Outcome } from "../../health/doctor/check";
+import type { Outcome } from "../../command/outcome";
 import type { GiveResult } from "../../worker/give";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import type { DowntimeClaim } from "../downtime";
 import type { GuardianEntry } from "./guardian";
 import type { StepOutcome } from "./step";

@@ -4,10 +4,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { framed, jsonText, type Surroundings, type Task } from "../../command/frame";
-import { STATUS } from "../../command/status";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import type { CommandIo } from "../../command/io";
+import { formatJson } from "../../command/json";
+import { EXIT } from "../../command/exit-codes";
 import { explain } from "../../data/convex/explain";
-import type { Door } from "../../systems/door";
+import type { Connection } from "../../systems/connection";
 import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
 import { endOver, keptMoves, lastMove } from "./last-move";
 import { moveWorld, type MoveAccess } from "./move-world";
@@ -20,9 +22,9 @@ import { lookAtEverything } from "./steps/preflight";
 import { moveStatus, textFreeze, textStatus } from "./text";
 import type { World } from "./world";
 
-export interface MoveSurroundings extends Surroundings {
+export interface MoveDependencies extends CommandIo {
   /** @default the environment's machines */
-  readonly world?: (door: Door, access: MoveAccess) => Promise<World>;
+  readonly world?: (connection: Connection, access: MoveAccess) => Promise<World>;
   /** Where moves are kept. @default .gvfx/<environment>/data/move */
   readonly folder?: (env: Environment) => string;
 }
@@ -47,18 +49,18 @@ interface Opened {
   readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<World>;
 }
 
-export function moveCommands(environment: () => Environment, surroundings: MoveSurroundings = {}): Command[] {
-  const { world = moveWorld, folder: folderOf = (env) => movesFolder(env.name) } = surroundings;
-  const run = framed(environment, surroundings, {
+export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
+  const { world = moveWorld, folder: folderOf = (env) => movesFolder(env.name) } = io;
+  const run = createActionFactory(environment, io, {
     explain,
     interrupt: {
-      heard: ({ env }) => `stopping at the next safe point; a second look: ${moveSettings(env).commands.move} status`,
+      notice: ({ env }) => `stopping at the next safe point; a second look: ${moveSettings(env).commands.move} status`,
     },
   });
 
   /** Opens the world, and keeps others away. */
   const alone = async (
-    { env, door, variables, progress, say, signal }: Task,
+    { env, connection, variables, progress, say, signal }: CommandContext,
     appSource: string | undefined,
     work: (opened: Opened) => Promise<number>,
   ): Promise<number> => {
@@ -66,7 +68,7 @@ export function moveCommands(environment: () => Environment, surroundings: MoveS
     const release = lockMoves(folder);
     try {
       const open: Opened["open"] = ({ acceptMixedNumbers = false } = {}) =>
-        world(door, {
+        world(connection, {
           checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
           acceptMixedNumbers,
           progress,
@@ -81,26 +83,26 @@ export function moveCommands(environment: () => Environment, surroundings: MoveS
 
   /** Runs or undoes a move, then shows its status, also after an error: an operator must see whether legacy is stopped. */
   const through = async (
-    { json, write, complain, now }: Task,
+    { json, write, logError, now }: CommandContext,
     mover: MoverOptions,
     what: () => Promise<void>,
   ): Promise<number> => {
     const told = (error?: unknown): void => {
       const status = moveStatus(mover.journal.entries(), mover.settings, now());
-      if (json) write(jsonText({ ...status, error: error === undefined ? null : explain(error) }));
+      if (json) write(formatJson({ ...status, error: error === undefined ? null : explain(error) }));
       else if (error === undefined) write(textStatus(status));
-      else complain([...textFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
+      else logError([...textFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
     };
     try {
       await what();
     } catch (error) {
-      if (!json) complain(`Stopped: ${mover.signal.aborted ? "interrupted" : explain(error)}`);
+      if (!json) logError(`Stopped: ${mover.signal.aborted ? "interrupted" : explain(error)}`);
       told(error);
-      if (mover.signal.aborted) return STATUS.interrupted;
-      return error instanceof Refused ? STATUS.notWell : STATUS.notDone;
+      if (mover.signal.aborted) return EXIT.interrupted;
+      return error instanceof Refused ? EXIT.failed : EXIT.error;
     }
     told();
-    return STATUS.well;
+    return EXIT.ok;
   };
 
   const move = new Command("move")
@@ -170,7 +172,7 @@ export function moveCommands(environment: () => Environment, surroundings: MoveS
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
           const mover = { world: opened, settings, journal, folder: join(folder, id), progress, say, signal };
           const status = await through(task, mover, () => performMove(mover));
-          if (status === STATUS.well) keepRecord(join(folder, id), (await opened.keys.evidence()).record);
+          if (status === EXIT.ok) keepRecord(join(folder, id), (await opened.keys.evidence()).record);
           return status;
         }),
       ),
@@ -192,21 +194,21 @@ export function moveCommands(environment: () => Environment, surroundings: MoveS
       ]);
   };
 
-  const dryRun = async ({ env, answer }: Task, opened: World, flags: Flags): Promise<number> => {
+  const dryRun = async ({ env, printResult }: CommandContext, opened: World, flags: Flags): Promise<number> => {
     const { problems } = await lookAtEverything({
       world: opened,
       settings: moveSettings(env),
       options: optionsOf(flags, opened),
     });
     const steps = PLAN.map(({ id, title, phase }) => ({ step: id, title, phase }));
-    answer({ environment: env.name, problems, steps }, () =>
+    printResult({ environment: env.name, problems, steps }, () =>
       [
         ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
         "",
         problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : new Refused(problems).message,
       ].join("\n"),
     );
-    return problems.length === 0 ? STATUS.well : STATUS.notWell;
+    return problems.length === 0 ? EXIT.ok : EXIT.failed;
   };
 
   const freshId = (folder: string, now: Date): string => {
@@ -224,15 +226,15 @@ export function moveCommands(environment: () => Environment, surroundings: MoveS
     )
     .action(
       run(
-        ({ env, now, answer }) => {
+        ({ env, now, printResult }) => {
           const folder = folderOf(env);
           const kept = keptMoves(folder);
           const last = lastMove(kept) ?? kept.at(0);
           const status = last ? moveStatus(last.journal.entries(), moveSettings(env), now()) : null;
-          answer(status, () =>
+          printResult(status, () =>
             status ? textStatus(status) : `No data move of "${env.name}" was ever begun on this machine.`,
           );
-          return status && ["open", "undoing"].includes(status.state) ? STATUS.notWell : STATUS.well;
+          return status && ["open", "undoing"].includes(status.state) ? EXIT.failed : EXIT.ok;
         },
         { explain },
       ),

@@ -1,6 +1,7 @@
 /** What each step leaves in the journal for the steps after it, for the undo and for the record. Never a secret. */
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
-import type { KillSwitch, Writer } from "./world";
+import type { KillSwitch } from "./world";
+import type { Writer } from "../../systems/legacy/types";
 
 /** A file of the legacy checkout, and which of the keys that this move changes it sets. */
 export interface EnvFile {

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isRecord } from "../../command/json";
-import { Journal as Lines } from "../../procedure/journal";
+import { JsonLinesFile as Lines } from "../../procedure/json-lines";
 import { lockFile } from "../../procedure/lock";
 import type { KillSwitch } from "./world";
 

@@ -8,14 +8,15 @@ import { apiAddresses } from "../../data/backfill/backfill-access";
 import { dataFolder, openSide, type OpenedSide } from "../../data/convex/sides";
 import type { Progress } from "../../command/progress";
 import { withoutCredentials } from "../../systems/credentials";
-import { claimsOf } from "../../procedure/claimed";
-import { atHand, type Door } from "../../systems/door";
+import { openClaims } from "../../procedure/open-claims";
+import { ifCredentialed, type Connection } from "../../systems/connection";
 import { LEGACY } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
-import type { Side } from "../../worker/sources";
+import type { Side } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
-import { TIMESCALE_KEY } from "./app-variables";
-import { Interrupted, type Clock, type World } from "./world";
+import { TIMESCALE_KEY, effectiveValues } from "../../systems/legacy/variables";
+import type { Clock, World } from "./world";
+import { Interrupted } from "../../command/errors";
 import { announcer } from "./world/announce";
 import { legacyApi } from "./world/api";
 import { appSource } from "./world/app-source";
@@ -23,8 +24,7 @@ import { checkedSnapshots } from "./world/checked-snapshots";
 import { convexSide } from "./world/convex-side";
 import { importsFromHost } from "./world/host-convex";
 import { consulKeys } from "./world/keys";
-import { effectiveValues } from "./steps/source";
-import { legacyHostOf } from "./world/legacy";
+import { legacyHostOf } from "../../systems/legacy/connect";
 import { timescale } from "./world/timescale";
 
 const API_TOKEN = "API_TOKEN";
@@ -39,22 +39,22 @@ export interface MoveAccess {
   readonly signal: AbortSignal;
 }
 
-/** @throws Missing, or Error when a lab is not up */
+/** @throws MissingCredential, or Error when a lab is not up */
 export async function moveWorld(
-  door: Door,
+  connection: Connection,
   { checkout, acceptMixedNumbers, progress, say, signal }: MoveAccess,
 ): Promise<World> {
-  const { env, variables } = door;
-  const machine = door.machine(LEGACY);
+  const { env, variables } = connection;
+  const machine = connection.machine(LEGACY);
   const quiet = withoutCredentials(variables);
   const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: quiet });
   const { legacy, dataMove } = env;
-  const host = legacyHostOf(door);
+  const host = legacyHostOf(connection);
   /** As the legacy processes have it: the first of their files that sets it. */
   const hostValue = async (key: string): Promise<string | undefined> =>
     (await effectiveValues(host, dataMove, [key]))[key];
   const check = checkedSnapshots({ progress, signal, acceptMixedNumbers });
-  const open = (side: Side): Promise<OpenedSide> => openSide(door, side, { signal, say });
+  const open = (side: Side): Promise<OpenedSide> => openSide(connection, side, { signal, say });
   const convex = (opened: OpenedSide): World["source"] =>
     convexSide(opened, {
       recordFolder: dataFolder(env, "imports"),
@@ -65,12 +65,12 @@ export async function moveWorld(
       signal,
     });
   const [legacySide, platformSide] = await Promise.all([open("legacy"), open("nomad")]);
-  const vault = (field: string): Promise<string | undefined> => vaultSecret(door, field);
-  const consul = door.consul();
+  const vault = (field: string): Promise<string | undefined> => vaultSecret(connection, field);
+  const consul = connection.consul();
   return {
     host,
     api: legacyApi(
-      apiAddresses(door, "legacy")[0],
+      apiAddresses(connection, "legacy")[0],
       once(() => hostValue(API_TOKEN)),
       signal,
     ),
@@ -95,8 +95,8 @@ export async function moveWorld(
     },
     keys: {
       ...consulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
-      hold: (move) => claimsOf(door, say).take("data-move", move),
-      end: (move) => claimsOf(door).end(move),
+      hold: (move) => openClaims(connection, say).take("data-move", move),
+      end: (move) => openClaims(connection).end(move),
     },
     app: await appSource(dataMove.app, { checkout, cache: join(dataFolder(env), "app.git"), variables: quiet, signal }),
     timescale:
@@ -117,7 +117,7 @@ export async function moveWorld(
       }),
     announce: announcer({
       alerts: env.alerts,
-      reach: (url) => alertDestination(door, url),
+      reach: (url) => alertDestination(connection, url),
       environment: env.name,
       readSecret: async (field) => variables[field]?.trim() || (await vault(field)),
       now: () => new Date(),
@@ -151,15 +151,18 @@ function once<T>(ask: () => Promise<T>): () => Promise<T> {
 }
 
 /** Undefined where Vault or its token is not at hand, or has none. */
-async function vaultSecret(door: Door, field: string): Promise<string | undefined> {
+async function vaultSecret(connection: Connection, field: string): Promise<string | undefined> {
   const path = SECRETS.find((secret) => secret.field === field)?.path;
   if (path === undefined) throw new Error(`there is no secret ${field} in contracts/secrets.ts`);
-  const secret = await atHand(() => door.vault(`read ${path}`))?.readSecret(door.env.vault.kvMount, path);
+  const secret = await ifCredentialed(() => connection.vault(`read ${path}`))?.readSecret(
+    connection.env.vault.kvMount,
+    path,
+  );
   return secret?.fields[field];
 }
 
 /** As it is reached from here. */
-function alertDestination({ urls }: Door, destination: string): string {
+function alertDestination({ urls }: Connection, destination: string): string {
   const { origin, hostname: address, port } = new URL(destination);
   try {
     const [reached] = urls("what receives alerts", [{ name: "exchange", address, port: Number(port), url: origin }]);

@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import type { Duration } from "../../../contracts/units";
 import type { Progress } from "../../command/progress";
-import type { Held } from "../../procedure/claims";
+import type { HeldClaim } from "../../procedure/claims";
 import { declareDowntime } from "../downtime";
 import { downtimeOf } from "./downtime";
 import type { Facts } from "./facts";
@@ -161,10 +161,10 @@ export function isMoveHalfDone(entries: readonly Entry[]): boolean {
 
 /** The journal is on this machine only. A claim keeps other machines away until the move is over. */
 class MoveClaim {
-  private held: Held | undefined;
+  private held: HeldClaim | undefined;
   constructor(private readonly options: MoverOptions) {}
 
-  /** @throws Refusal while something else changes who writes */
+  /** @throws UserError while something else changes who writes */
   async hold(): Promise<void> {
     const { world, journal } = this.options;
     this.held ??= await world.keys.hold(moveOf(journal));
@@ -184,7 +184,7 @@ class MoveClaim {
       await work();
       await this.hold();
     } catch (error) {
-      await (isMoveHalfDone(this.options.journal.entries()) ? this.held?.rest() : this.held?.release());
+      await (isMoveHalfDone(this.options.journal.entries()) ? this.held?.suspend() : this.held?.release());
       throw error;
     }
     await this.held?.release();

@@ -4,7 +4,7 @@ import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import { leaseCommands } from "../../worker/lease-access";
-import { TIMESCALE_SWITCHES } from "./app-variables";
+import { TIMESCALE_SWITCHES } from "../../systems/legacy/variables";
 import type { MoveSettings } from "./step";
 
 export function moveSettings(env: Environment): MoveSettings {

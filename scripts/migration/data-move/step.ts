@@ -1,6 +1,6 @@
 /** A step of a move. The step and its undo may each be repeated after an interruption at any point. */
 import type { Environment } from "../../../environments/schema";
-import { Refusal } from "../../command/frame";
+import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
 import type { Facts } from "./facts";
 import type { MoveOptions } from "./journal";
@@ -89,7 +89,7 @@ export interface Step<K extends keyof Facts = keyof Facts> {
 }
 
 /** The move cannot go on. Each problem says what is wrong, why, and how to mend it. */
-export class Refused extends Refusal {
+export class Refused extends UserError {
   override readonly name = "Refused";
   /** @param next what to do once all problems are mended, where they have that in common */
   constructor(problems: readonly string[], next?: string) {

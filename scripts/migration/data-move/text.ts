@@ -1,5 +1,5 @@
 /** A move's situation, for people. */
-import { seconds } from "../../command/seconds";
+import { formatElapsed } from "../../command/format";
 import type { Entry } from "./journal";
 import { HALT_AGAIN, situationOf, thawBegan, type MoveSituation } from "./mover";
 import { PLAN } from "./plan";
@@ -108,7 +108,7 @@ export function textStatus(status: MoveStatus): string {
       .filter(({ state }) => !over || state !== "waiting")
       .map(
         ({ title, state, seconds: took }) =>
-          `  ${MARKS[state]}  ${title}${took === undefined ? "" : `, ${seconds(took * 1_000)}`}`,
+          `  ${MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
       ),
     ...textFreeze(status),
     ...(status.failure
@@ -123,7 +123,9 @@ export function textStatus(status: MoveStatus): string {
 /** The freeze in a line or two; while it lasts, that it does. */
 export function textFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, lasts: boolean): string[] =>
-    took === undefined ? [] : [`  ${what} ${lasts ? "FOR" : "for"} ${seconds(took * 1_000)}${lasts ? " NOW" : ""}`];
+    took === undefined
+      ? []
+      : [`  ${what} ${lasts ? "FOR" : "for"} ${formatElapsed(took * 1_000)}${lasts ? " NOW" : ""}`];
   return [
     ...line("legacy worker and API stopped", stoppedSeconds, now.stopped),
     ...line("trading halted", haltedSeconds, now.halted),

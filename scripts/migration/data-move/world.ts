@@ -1,70 +1,8 @@
 /** What a data move sees and changes: interfaces to the real machines (world/), or to memory in tests. */
-import type { Held } from "../../procedure/claims";
-import type { Side } from "../../worker/sources";
+import type { HeldClaim } from "../../procedure/claims";
+import type { Side } from "../../systems/sides";
 import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
-
-/** The legacy processes that write. */
-export const WRITERS = ["worker", "api"] as const;
-export type Writer = (typeof WRITERS)[number];
-/** A part of each process's command line. */
-export const PROGRAMS: Readonly<Record<Writer, string>> = { worker: "jobs/worker.ts", api: "api/server.ts" };
-
-/** A process of the legacy host. */
-export interface ProcessSeen {
-  readonly pid: number;
-  /** Its command line. */
-  readonly args: string;
-}
-
-export interface WriterSeen {
-  /** The pid file's process, when it is alive. */
-  readonly running: ProcessSeen | undefined;
-  /** Whether its command line is the writer's, and not that of another program that has the pid since. */
-  readonly ours: boolean;
-  /** CONVEX_URL in its environment; undefined where the host does not show it, or it has none. */
-  readonly convexUrl: string | undefined;
-  /** Its TIMESCALE_URL (a secret) and TIMESCALE_ switches, likewise; those that are empty or not there left out. */
-  readonly variables: Readonly<Record<string, string>>;
-  /** Others that run the same program of the same checkout, which no pid file names. */
-  readonly strangers: readonly ProcessSeen[];
-}
-
-export interface HostSeen {
-  readonly writers: Readonly<Record<Writer, WriterSeen>>;
-  /** Bytes that are free where the checkout is. */
-  readonly freeBytes: number;
-}
-
-export interface HostFile {
-  readonly text: string;
-  /** Hexadecimal. A write checks it, so no other change is lost. */
-  readonly sha256: string;
-}
-
-/** The legacy host. Every method throws when the host cannot be reached. */
-export interface LegacyHost {
-  look(): Promise<HostSeen>;
-  /** Whether an HTTP address answers the host itself. */
-  reaches(url: string): Promise<boolean>;
-  /** A file of the checkout; undefined when there is none. */
-  readFile(path: string): Promise<HostFile | undefined>;
-  /**
-   * Puts a new text in place of a file's, at once and with its mode and owner.
-   * @param expected SHA-256 that the file must still have. @param backup path that keeps the old text, unless it exists
-   * @throws Error when it was changed meanwhile
-   */
-  replaceFile(
-    path: string,
-    text: string,
-    options: { readonly expected: string; readonly backup?: string },
-  ): Promise<void>;
-  /** Values that a shell reads from an env file: only of keys that are asked for and set. */
-  envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
-  /** Ends a writer, once its identity is checked, and returns when it is gone. @throws Error when it does not end, or the pid is another program's */
-  stop(writer: Writer): Promise<void>;
-  /** Starts the writers that do not run, the worker first. @throws Error when one is not there afterwards */
-  start(writers: readonly Writer[]): Promise<void>;
-}
+import type { LegacyHost } from "../../systems/legacy/types";
 
 export interface KillSwitch {
   readonly enabled: boolean;
@@ -158,8 +96,8 @@ export interface Keys {
   evidence(): Promise<Evidence>;
   /** Undefined removes. */
   setEvidence(evidence: Evidence): Promise<void>;
-  /** Keeps away other commands that change who writes. The same move may call it again. @throws Refusal that says what is under way */
-  hold(move: string): Promise<Held>;
+  /** Keeps away other commands that change who writes. The same move may call it again. @throws UserError that says what is under way */
+  hold(move: string): Promise<HeldClaim>;
   /** Ends the claim of a finished move, in case its process was killed before it did. */
   end(move: string): Promise<void>;
 }
@@ -219,12 +157,4 @@ export interface Clock {
   now(): Date;
   /** @throws Interrupted when the signal is or gets aborted */
   wait(ms: number, signal: AbortSignal): Promise<void>;
-}
-
-/** The operator stopped the command. */
-export class Interrupted extends Error {
-  override readonly name = "Interrupted";
-  constructor() {
-    super("interrupted");
-  }
 }

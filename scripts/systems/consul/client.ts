@@ -1,6 +1,6 @@
 /** Consul's HTTP API, as far as the CLI asks it. */
 import { z } from "zod";
-import { json, request, UnexpectedAnswer, type Answer, type ClockOffset, type TransportOptions } from "../http";
+import { json, request, UnexpectedResponse, type HttpResponse, type ClockOffset, type TransportOptions } from "../http";
 
 export interface ConsulServer {
   readonly name: string;
@@ -53,7 +53,7 @@ export class ConsulClient {
     const { status } = await this.get("/v1/acl/token/self", { anonymous: true });
     if (status === 401) return false;
     if (status === 200 || status === 403) return true;
-    throw new UnexpectedAnswer(status, "Consul's ACL system");
+    throw new UnexpectedResponse(status, "Consul's ACL system");
   }
 
   /** Whether a client without a token may read a key. If reading is refused, writing is too, because `write` includes `read`. */
@@ -61,7 +61,7 @@ export class ConsulClient {
     const { status } = await this.get(`/v1/kv/${key}`, { anonymous: true });
     if (status === 403) return false;
     if (status === 200 || status === 404) return true;
-    throw new UnexpectedAnswer(status, `Consul's key ${key}`);
+    throw new UnexpectedResponse(status, `Consul's key ${key}`);
   }
 
   /** The token that this client has; undefined when Consul does not know it. */
@@ -93,7 +93,8 @@ export class ConsulClient {
     const answer = await this.get("/v1/operator/autopilot/health");
     if (answer.status === 403) return undefined;
     // 429: at least one server is not healthy; the body is the same.
-    if (answer.status !== 200 && answer.status !== 429) throw new UnexpectedAnswer(answer.status, "Consul's autopilot");
+    if (answer.status !== 200 && answer.status !== 429)
+      throw new UnexpectedResponse(answer.status, "Consul's autopilot");
     return (healthSchema.parse(json(answer, "Consul's autopilot")).Servers ?? []).map((s) => ({
       name: s.Name,
       address: s.Address.replace(/:\d+$/, ""),
@@ -102,19 +103,19 @@ export class ConsulClient {
     }));
   }
 
-  private must(answer: Answer, what: string): Answer {
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+  private must(answer: HttpResponse, what: string): HttpResponse {
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return answer;
   }
 
-  private get(path: string, { anonymous = false }: { readonly anonymous?: boolean } = {}): Promise<Answer> {
+  private get(path: string, { anonymous = false }: { readonly anonymous?: boolean } = {}): Promise<HttpResponse> {
     return request(this.address.replace(/\/$/, "") + path, {
       ...this.transport,
       headers: this.token && !anonymous ? { "x-consul-token": this.token } : {},
     });
   }
 
-  private post(path: string, body: unknown): Promise<Answer> {
+  private post(path: string, body: unknown): Promise<HttpResponse> {
     return request(this.address.replace(/\/$/, "") + path, {
       ...this.transport,
       method: "POST",

@@ -1,7 +1,7 @@
 /** Single keys of Consul, read consistently and written by check-and-set. */
 import { z } from "zod";
-import { consulServers, type AskConsul } from "./servers";
-import { json, UnexpectedAnswer, type Answer, type TransportOptions } from "../http";
+import { consulServers, type ConsulRequest } from "./servers";
+import { json, UnexpectedResponse, type HttpResponse, type TransportOptions } from "../http";
 
 export interface ConsulEntry {
   readonly value: string;
@@ -12,7 +12,7 @@ export interface ConsulEntry {
 const entriesSchema = z.array(z.object({ Value: z.string().nullable(), ModifyIndex: z.number() }));
 
 export class ConsulKv {
-  private readonly ask: AskConsul;
+  private readonly ask: ConsulRequest;
 
   /** @param addresses of several servers, or one */
   constructor(addresses: readonly string[], token: string, transport: TransportOptions = {}) {
@@ -30,7 +30,7 @@ export class ConsulKv {
         `the token may not read Consul's key ${key}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
       );
     if (answer.status === 404) return undefined;
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Consul's key ${key}`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's key ${key}`);
     const [found] = entriesSchema.parse(json(answer, `Consul's key ${key}`));
     return (
       found && {
@@ -47,12 +47,12 @@ export class ConsulKv {
     return this.changed(key, await this.ask("PUT", `/v1/kv/${key}?cas=${seen?.index ?? 0}`, value));
   }
 
-  private changed(key: string, answer: Answer): boolean {
+  private changed(key: string, answer: HttpResponse): boolean {
     if (answer.status === 403)
       throw new Error(
         `the token may not write Consul's key ${key}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
       );
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Consul's key ${key}`);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's key ${key}`);
     return answer.text.trim() === "true";
   }
 

@@ -1,13 +1,13 @@
 /** Requests to Consul that any of several servers may answer. */
 import { Duration } from "../../../contracts/units";
-import { request, Unreachable, type Answer, type TransportOptions } from "../http";
+import { request, Unreachable, type HttpResponse, type TransportOptions } from "../http";
 
 /** An election takes a few seconds, and a request to a server without leader is held for up to 7 s (Consul's rpc_hold_timeout). */
 const ANSWER_TIMEOUT = Duration.seconds(10);
 /** A server that does not answer is passed over soon: the next one may. */
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
-export type AskConsul = (method: "GET" | "PUT" | "DELETE", path: string, body?: string) => Promise<Answer>;
+export type ConsulRequest = (method: "GET" | "PUT" | "DELETE", path: string, body?: string) => Promise<HttpResponse>;
 
 /**
  * @param addresses of several servers, or one; each request goes to the first that answers
@@ -17,10 +17,10 @@ export function consulServers(
   addresses: readonly string[],
   token: string,
   transport: TransportOptions = {},
-): AskConsul {
+): ConsulRequest {
   return async (method, path, body) => {
     let first: unknown;
-    let refused: Answer | undefined;
+    let refused: HttpResponse | undefined;
     for (const address of addresses) {
       try {
         const answer = await request(address.replace(/\/$/, "") + path, {

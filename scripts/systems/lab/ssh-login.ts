@@ -9,14 +9,14 @@ import { labMachines, publishedAddress } from "./machines";
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 
 /** Where ssh finds a machine. */
-export interface SshEntrance {
+export interface SshEndpoint {
   readonly machine: string;
   readonly user: string;
   readonly host: string;
   readonly port: string;
 }
 
-export function sshEntrances(env: Environment, lab: Lab): SshEntrance[] {
+export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
   return labMachines(env, lab).flatMap((machine) => {
     const address = publishedAddress(
       machine,
@@ -30,7 +30,7 @@ export function sshEntrances(env: Environment, lab: Lab): SshEntrance[] {
 }
 
 /** Lines of a known_hosts file. */
-export function knownHosts(entrances: readonly SshEntrance[], hostKeys: LabAccess["hostKeys"]): string {
+export function knownHosts(entrances: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
   return entrances.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 
@@ -42,7 +42,7 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
   // Anew: an existing file keeps its mode, and ssh refuses a key that others can read.
   rmSync(key, { force: true });
   writeFileSync(key, access.sshPrivateKey, { mode: 0o600 });
-  writeFileSync(hosts, knownHosts(sshEntrances(env, lab), access.hostKeys));
+  writeFileSync(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));
   return ["-i", key, "-o", "IdentitiesOnly=yes", "-o", `UserKnownHostsFile=${hosts}`];
 }
 

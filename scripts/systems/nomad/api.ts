@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { json, request, UnexpectedAnswer, Unreachable, type Answer, type TransportOptions } from "../http";
+import { json, request, UnexpectedResponse, Unreachable, type HttpResponse, type TransportOptions } from "../http";
 
 export interface NomadEndpoint {
   /** Of several servers, or one; each request goes to the first that answers. */
@@ -38,17 +38,17 @@ export class NomadApi {
    * What is at a path.
    * @param what it is, for the error: "Nomad's jobs"
    * @returns undefined when nothing is there
-   * @throws UnexpectedAnswer, for example to a token that may not read it
+   * @throws UnexpectedResponse, for example to a token that may not read it
    */
   async read(path: string, what: string): Promise<unknown> {
     const answer = await this.send(path);
     if (answer.status === 404) return undefined;
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return answer.text === "" ? undefined : json(answer, what);
   }
 
   /** @throws Unreachable when no server answers */
-  async send(path: string, asked: NomadRequest = {}): Promise<Answer> {
+  async send(path: string, asked: NomadRequest = {}): Promise<HttpResponse> {
     const end = Date.now() + (this.endpoint.patience?.milliseconds ?? 0);
     const once = asked.method === "POST";
     for (;;) {
@@ -62,7 +62,7 @@ export class NomadApi {
     }
   }
 
-  private async toAny(path: string, { method = "GET", body }: NomadRequest): Promise<Answer> {
+  private async toAny(path: string, { method = "GET", body }: NomadRequest): Promise<HttpResponse> {
     const { addresses, namespace, token, transport } = this.endpoint;
     let first: unknown;
     for (const address of addresses) {

@@ -1,6 +1,6 @@
 /** How the cluster and its jobs are. Any server may say it, whether or not there is a leader. */
 import { z } from "zod";
-import { json, UnexpectedAnswer, type Answer } from "../http";
+import { json, UnexpectedResponse, type HttpResponse } from "../http";
 import { NomadApi, type NomadEndpoint } from "./api";
 
 export interface NomadServer {
@@ -199,8 +199,8 @@ export class NomadClient {
     return answer.status === 200 ? answer.text : undefined;
   }
 
-  private read(answer: Answer, what: string): unknown {
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+  private read(answer: HttpResponse, what: string): unknown {
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return answer.text === "" ? undefined : json(answer, what);
   }
 }

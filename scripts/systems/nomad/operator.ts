@@ -1,7 +1,7 @@
 /** Nomad as an operator with the management token uses it: jobs as they are registered, drains, stops, and who leads the servers. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, UnexpectedAnswer, type Answer } from "../http";
+import { json, UnexpectedResponse, type HttpResponse } from "../http";
 import { NomadApi, type NomadEndpoint, type NomadRequest } from "./api";
 
 /** A job as Nomad returns and accepts it. Fields that a drill changes are named; the others are sent back unchanged. */
@@ -225,13 +225,13 @@ export class NomadOperator {
   }
 
   /** @throws Refused when Nomad explains why not */
-  private read(answer: Answer, what: string): unknown {
+  private read(answer: HttpResponse, what: string): unknown {
     if (answer.status === 200) return answer.text === "" ? undefined : json(answer, what);
     if (answer.status >= 400 && answer.text.trim() !== "") throw new Refused(answer.text.trim().slice(0, 300));
-    throw new UnexpectedAnswer(answer.status, what);
+    throw new UnexpectedResponse(answer.status, what);
   }
 
-  private send(path: string, method?: NomadRequest["method"], body?: unknown): Promise<Answer> {
+  private send(path: string, method?: NomadRequest["method"], body?: unknown): Promise<HttpResponse> {
     return this.api.send(path, { method, body });
   }
 }

@@ -1,6 +1,6 @@
 /** Nomad's variables: listed, read, made where there is none, and locked. */
 import { z } from "zod";
-import { json, type Answer } from "../http";
+import { json, type HttpResponse } from "../http";
 import { NomadApi, type NomadEndpoint } from "./api";
 
 export type VariableItems = Readonly<Record<string, string>>;
@@ -92,7 +92,7 @@ export class NomadVariables {
     return true;
   }
 
-  private well(answer: Answer, what: string): Answer {
+  private well(answer: HttpResponse, what: string): HttpResponse {
     if (answer.status === 200 || answer.status === 204) return answer;
     throw new Error(
       `Nomad answered ${answer.status} to ${what}${answer.status === 403 ? ": the token may not; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
@@ -103,7 +103,7 @@ export class NomadVariables {
     method: "GET" | "PUT" | "DELETE",
     path: string,
     body?: Readonly<Record<string, unknown>>,
-  ): Promise<Answer> {
+  ): Promise<HttpResponse> {
     const { namespace } = this.api.endpoint;
     return this.api.send(path, { method, ...(body ? { body: { Namespace: namespace, ...body } } : {}) });
   }

@@ -1,6 +1,6 @@
 /** With what Terraform logs in when it plans or deploys a stack. */
 import type { Environment } from "../../../environments/schema";
-import { terraformToken } from "../../deploy/hcp/token";
+import { terraformToken } from "../terraform/token";
 import { stackOutputs } from "../lab/credentials";
 
 /** What a process is given besides its own variables; undefined removes one. */

@@ -2,21 +2,21 @@
 import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import { explanation, failedDeployment, jobsThatFailed } from "../../deploy/why/explain";
-import { helpOf, stackVariables } from "../doors";
+import { formatFailedDeployment, failedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
+import { commandHints, stackVariables } from "../connect";
 import { stackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
 /** @returns undefined where neither a token nor the authority is at hand: then Terraform alone tells how a deploy goes */
-export function deployersNomad(env: Environment, stack: string): NomadApi | undefined {
+export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
   const token = { ...process.env, ...stackVariables(env, stack) }.NOMAD_TOKEN;
-  const ca = authorityAtHand(env);
+  const ca = findNomadCa(env);
   if (!token || !ca) return undefined;
   return new NomadApi({ addresses: [env.nomad.address], namespace: env.nomad.namespace, token, transport: { ca } });
 }
 
-function authorityAtHand(env: Environment): string | undefined {
+function findNomadCa(env: Environment): string | undefined {
   const output = env.backend.kind === "local" ? stackOutputs(env, "foundation")?.["nomad-ca"]?.value : undefined;
   if (typeof output === "string") return output;
   const file = [env.nomad.authorityFile, process.env.NOMAD_CACERT].find((path) => path && existsSync(path));
@@ -27,12 +27,19 @@ function authorityAtHand(env: Environment): string | undefined {
  * What a failed apply died of. The provider says that a deployment failed; Nomad knows why.
  * @param began milliseconds since 1970; an older deployment is another deploy's
  */
-export async function explained(env: Environment, stack: string, error: unknown, began: number): Promise<unknown> {
+export async function explainApplyError(
+  env: Environment,
+  stack: string,
+  error: unknown,
+  began: number,
+): Promise<unknown> {
   if (!(error instanceof RunFailed)) return error;
-  const jobs = jobsThatFailed(error.said);
-  const nomad = jobs.length > 0 ? deployersNomad(env, stack) : undefined;
+  const jobs = parseFailedJobs(error.said);
+  const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
   if (!nomad) return error;
   const failures = await Promise.all(jobs.map((job) => failedDeployment(nomad, job, began).catch(() => undefined)));
-  const reasons = failures.flatMap((failure) => (failure ? explanation(failure, helpOf(env).allocation) : []));
+  const reasons = failures.flatMap((failure) =>
+    failure ? formatFailedDeployment(failure, commandHints(env).allocation) : [],
+  );
   return reasons.length > 0 ? new Error(`${reasons.join("\n")}\n${error.message}`, { cause: error }) : error;
 }

@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import type { Finished } from "../run";
+import type { RunResult } from "../run";
 
 /** Runs Terraform in a stack's folder. @throws RunFailed when its status is not accepted */
-export type RunTerraform = (args: readonly string[], accept: readonly number[]) => Promise<Finished>;
+export type RunTerraform = (args: readonly string[], accept: readonly number[]) => Promise<RunResult>;
 
 /** "-upgrade": the stack names each provider's exact version, and the folder may still lock that of an earlier release. */
 export const INIT = ["init", "-input=false", "-no-color", "-upgrade"] as const;
@@ -21,7 +21,7 @@ export interface ApplyOptions {
 }
 
 /** Arguments of an apply for what was chosen. */
-export function chosen({ replace = [], targets = [] }: ApplyOptions): string[] {
+export function applyArguments({ replace = [], targets = [] }: ApplyOptions): string[] {
   return [...replace.map((address) => `-replace=${address}`), ...targets.map((address) => `-target=${address}`)];
 }
 
@@ -29,7 +29,7 @@ export function chosen({ replace = [], targets = [] }: ApplyOptions): string[] {
 export const CHANGES = 2;
 
 /** Initializes where the stack asks for other providers or another state than before. @param folder of the stack */
-export async function initialized(folder: string, init: () => Promise<unknown>): Promise<void> {
+export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
   const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };
   const wanted = createHash("sha256").update(JSON.stringify(terraform)).digest("hex");
   const marker = markerIn(folder);
@@ -49,7 +49,7 @@ function markerIn(folder: string): string {
  * @returns as `terraform show -json` has it; undefined when an apply would do nothing
  * @throws RunFailed when there is no plan
  */
-export async function savedPlan(
+export async function savePlan(
   terraform: RunTerraform,
   file: string,
   options: readonly string[] = [],

@@ -7,7 +7,7 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
-import { readSynthesized, type SynthesizedStack } from "../../deploy/preview/synthesized";
+import { readSynthesized, type SynthesizedStack } from "./manifest";
 
 export interface Synthesized {
   readonly stacks: Readonly<Record<string, SynthesizedStack>>;
@@ -21,7 +21,10 @@ const recordSchema = z.object({ inputs: z.string(), texts: z.string(), held: z.n
  * @param sources hash of all the sources that run, by which stacks of an earlier time are known to be those of now. @default unknown
  * @throws Error when a guardrail is broken
  */
-export async function synthesized(environment: Environment, sources = process.env.GVFX_BUNDLE): Promise<Synthesized> {
+export async function synthesizeCached(
+  environment: Environment,
+  sources = process.env.GVFX_BUNDLE,
+): Promise<Synthesized> {
   const folder = outputFolder(environment.name);
   const record = join(".gvfx", `${folder}.synthesized.json`);
   const inputs =

@@ -7,16 +7,17 @@ import { makeStatesPrivate } from "../../../constructs/state/privacy";
 import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { mustNotBeginEmpty } from "../../deploy/hcp/former-states";
-import { tellingWaits } from "../../deploy/hcp/waiting";
-import { Interrupted, interruptible } from "../../command/interrupt";
+import { requireExistingState } from "./former-states";
+import { reportRunWaits } from "./run-waits";
+import { withInterruptSignal } from "../../command/interrupt";
+import { Interrupted } from "../../command/errors";
 import { gvfxFor } from "../../command/invocation";
-import { run, type Finished, type RunOptions } from "../run";
-import { readSynthesized } from "../../deploy/preview/synthesized";
-import { explained } from "./nomad";
-import { APPLY, CHANGES, chosen, INIT, initialized, PLAN, savedPlan, type ApplyOptions } from "./stack";
-import { synthesized } from "./synthesized";
-import { stackVariables } from "../doors";
+import { run, type RunResult, type RunOptions } from "../run";
+import { readSynthesized } from "./manifest";
+import { explainApplyError } from "./nomad";
+import { APPLY, CHANGES, applyArguments, INIT, ensureInitialized, PLAN, savePlan, type ApplyOptions } from "./stack";
+import { synthesizeCached } from "./synthesized";
+import { stackVariables } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
 /** In a lab the machines are a stack too. */
@@ -52,7 +53,7 @@ export class Terraform {
 
   /** Writes the stacks as the environment and its files say now. */
   async synthesize(): Promise<void> {
-    await synthesized(this.env);
+    await synthesizeCached(this.env);
   }
 
   /** Addresses of the synthesized resources whose construct path matches. */
@@ -75,15 +76,15 @@ export class Terraform {
   }
 
   private async prepare(stack: AnyStackId): Promise<void> {
-    mustNotBeginEmpty(this.env, stack);
+    requireExistingState(this.env, stack);
     // The state may have been restored since the last synth.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
-    await initialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
+    await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
   }
 
   /** Runs a command that changes nothing. Its answer is in no log: it may be a secret output. */
-  async ask(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<Finished> {
+  async ask(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<RunResult> {
     await this.init(stack);
     return this.terraform(stack, args, { accept });
   }
@@ -104,11 +105,7 @@ export class Terraform {
     { refresh = true }: { readonly refresh?: boolean } = {},
   ): Promise<unknown> {
     await this.init(stack);
-    return savedPlan(
-      (args, accept) => this.terraform(stack, args, { accept }),
-      file,
-      refresh ? [] : ["-refresh=false"],
-    );
+    return savePlan((args, accept) => this.terraform(stack, args, { accept }), file, refresh ? [] : ["-refresh=false"]);
   }
 
   /** What a saved plan would do, as `terraform show -json` has it. */
@@ -126,7 +123,7 @@ export class Terraform {
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
     // An interrupt waits until the apply is done: a resource that is being replaced is gone in between.
-    await this.change(stack, [...APPLY, LOCK_WAIT, ...chosen(options)], {
+    await this.change(stack, [...APPLY, LOCK_WAIT, ...applyArguments(options)], {
       onLine: options.onLine,
       finish: true,
     });
@@ -167,14 +164,14 @@ export class Terraform {
     args: readonly string[],
     options: Pick<RunOptions, "onLine" | "signal"> & { readonly finish?: boolean },
   ): Promise<void> {
-    return interruptible(async (interrupt) => {
+    return withInterruptSignal(async (interrupt) => {
       const signal = options.finish ? undefined : (options.signal ?? interrupt);
       if (signal?.aborted) throw new Interrupted(`interrupted before ${stack} was changed`);
       const began = Date.now();
       try {
         await this.terraform(stack, args, { onLine: options.onLine, signal, ownGroup: true, logAs: args[0] });
       } catch (error) {
-        if (!signal?.aborted) throw await explained(this.env, stack, error, began);
+        if (!signal?.aborted) throw await explainApplyError(this.env, stack, error, began);
         throw new Interrupted(
           `${(error as Error).message}\n${stack} was interrupted. A provisioner that was running was stopped midway, and the next deploy runs it again.\nFix: run the same command again`,
           { cause: error },
@@ -191,13 +188,13 @@ export class Terraform {
     stack: AnyStackId,
     args: readonly string[],
     { logAs, ...options }: Omit<RunOptions, "cwd" | "env" | "log"> & { readonly logAs?: string },
-  ): Promise<Finished> {
+  ): Promise<RunResult> {
     const logs = resolve(".gvfx", this.env.name, "logs");
     if (logAs) mkdirSync(logs, { recursive: true, mode: 0o700 });
     const { onLine, ...others } = options;
     const waits =
       this.env.backend.kind === "hcp"
-        ? tellingWaits(stack, onLine ?? ((line) => void process.stderr.write(`${line}\n`)))
+        ? reportRunWaits(stack, onLine ?? ((line) => void process.stderr.write(`${line}\n`)))
         : undefined;
     const lines = waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line));
     return run("terraform", args, {

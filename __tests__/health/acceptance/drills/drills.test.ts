@@ -1,10 +1,10 @@
 /** The acceptance drills over the double of two nodes: what passes, what is planted and found, and what is left behind. */
 import { expectTranscript, WITHOUT_CONSUL } from "../../../command/transcript";
 import { loadEnvironment } from "../../../../environments/load";
-import { acceptanceDrillCommands } from "../../../../scripts/health/acceptance/drills/command";
-import { dataPlane } from "../../../../scripts/health/acceptance/drills/data-plane";
-import { failover, type DrillOutcome } from "../../../../scripts/health/acceptance/drills/failover";
-import { inference } from "../../../../scripts/health/acceptance/drills/inference";
+import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
+import { dataPlane } from "../../../../scripts/drill/acceptance/data-plane";
+import { failover, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
+import { inference } from "../../../../scripts/drill/acceptance/inference";
 import { JOBS } from "../../../../contracts/services";
 import { saidBy } from "../said";
 import { FakeWorld } from "./fake-world";

@@ -1,8 +1,8 @@
 /** Two app nodes in memory: a double. Copies move when their node is emptied, everything answers while something of it runs, and a worker writes a row every second. */
 import { JOBS } from "../../../../contracts/services";
-import type { InferenceWorld } from "../../../../scripts/health/acceptance/drills/inference";
-import type { Copy, Files } from "../../../../scripts/health/acceptance/drills/world";
-import type { Target } from "../../../../scripts/health/acceptance/drills/watch";
+import type { InferenceWorld } from "../../../../scripts/drill/acceptance/inference";
+import type { Copy, Files } from "../../../../scripts/drill/acceptance/world";
+import type { Target } from "../../../../scripts/drill/acceptance/watch";
 
 const MOVING = [JOBS.api, JOBS.frontend, JOBS.rlService];
 /** From the loss of a copy until it runs elsewhere. */

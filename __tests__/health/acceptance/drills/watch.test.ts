@@ -1,4 +1,4 @@
-import { laneOf, longestOutage, type Watched } from "../../../../scripts/health/acceptance/drills/watch";
+import { laneOf, longestOutage, type Watched } from "../../../../scripts/drill/acceptance/watch";
 
 /** One sample a second that takes 100 ms: "+" answered, "-" failed. */
 const watched = (marks: string): Watched => ({

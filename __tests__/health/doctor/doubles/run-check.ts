@@ -2,7 +2,7 @@
 import type { Environment } from "../../../../environments/schema";
 import { createContext, type ContextOptions } from "../../../../scripts/health/doctor/context";
 import type { Credentials } from "../../../../scripts/systems/credentials";
-import type { Outcome } from "../../../../scripts/health/doctor/check";
+import type { Outcome } from "../../../../scripts/command/outcome";
 import { allChecks } from "../../../../scripts/health/doctor/command";
 
 export async function runCheck(

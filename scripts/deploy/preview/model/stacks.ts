@@ -1,5 +1,5 @@
 /** What each stack creates, and what it takes from the stacks before it. */
-import type { SynthesizedStack, TerraformBlocks, TerraformJson } from "../synthesized";
+import type { SynthesizedStack, TerraformBlocks, TerraformJson } from "../../../systems/terraform/manifest";
 
 export interface StackModel {
   readonly id: string;

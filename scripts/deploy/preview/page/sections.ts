@@ -2,7 +2,8 @@
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
 import { topologySvg } from "../topology";
-import { counted, crossingLines, digest, listed, sharedByJobs } from "../words";
+import { crossingLines, digest, listed, sharedByJobs } from "../words";
+import { pluralize } from "../../../command/format";
 import { html, raw, type Html } from "./html";
 import { dataTable } from "./table";
 
@@ -55,7 +56,7 @@ ${dataTable(
     machine,
   ]),
 )}
-<details><summary>The flows in words: ${counted(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
+<details><summary>The flows in words: ${pluralize(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
 }
 
 function stacks(model: PlatformModel): Html {
@@ -76,9 +77,9 @@ ${
 
 function stackCard({ id, resources, kept, lookups, after, constructs }: StackModel, index: number): Html {
   const facts = [
-    counted(resources, "resource"),
+    pluralize(resources, "resource"),
     ...(kept ? [`${kept} protected from destruction`] : []),
-    ...(lookups ? [counted(lookups, "lookup")] : []),
+    ...(lookups ? [pluralize(lookups, "lookup")] : []),
     after.length ? `after ${listed(after)}` : "first",
   ];
   return html`<li><h3><span class="order">${index + 1}</span>${id}</h3><p>${facts.join(", ")}</p>
@@ -112,7 +113,7 @@ function access({ access: model }: PlatformModel): Html {
     html`${code(ports)}${via.length ? html`<small>via ${via.join(" ")}</small>` : raw("")}`,
     purpose,
   ]);
-  return html`<p>Who may reach what on tailnet ${model.tailnet}. Everything else is denied; ${counted(model.tests, "test")} in the policy hold it to that.</p>
+  return html`<p>Who may reach what on tailnet ${model.tailnet}. Everything else is denied; ${pluralize(model.tests, "test")} in the policy hold it to that.</p>
 <dl class="names">${[
     ...model.groups.map(({ name, members }) => [name, members]),
     ...model.devices.map(({ name, tags }) => [name, tags]),
@@ -146,7 +147,7 @@ function images(model: PlatformModel): Html {
 }
 
 function rules(model: PlatformModel): Html {
-  return html`<p>${counted(model.rules.length, "rule")} held for ${counted(model.jobs.length, "job")}. A breach of one fails the synthesis, so there is nothing to deploy.</p>
+  return html`<p>${pluralize(model.rules.length, "rule")} held for ${pluralize(model.jobs.length, "job")}. A breach of one fails the synthesis, so there is nothing to deploy.</p>
 <ul class="rules">${model.rules.map(
     ({ rule }) => html`<li>${withCode(rule)}</li>
 `,

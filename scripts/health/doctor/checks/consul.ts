@@ -2,10 +2,11 @@
 import { kvPaths } from "../../../../contracts/kv";
 import type { Environment } from "../../../../environments/schema";
 import type { ConsulServer } from "../../../systems/consul/client";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
 import type { DoctorContext } from "../context";
-import { ask, type Service } from "../explain";
+import { checkService, type Service } from "../../../systems/service-check";
 import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFE, SERVER_CLOCK_SKEW } from "../thresholds";
 import { compareVersions, minorOf } from "../versions";
 
@@ -29,7 +30,7 @@ export function consulChecks(env: Environment): Check[] {
     run: (context) => {
       if (needsToken && !context.credentials.consulToken)
         return Promise.resolve(inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN));
-      return ask(service(context), () => run(context), id === "answers" ? undefined : "consul.answers");
+      return checkService(service(context), () => run(context), id === "answers" ? undefined : "consul.answers");
     },
   });
   return [

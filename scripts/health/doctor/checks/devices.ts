@@ -1,7 +1,7 @@
 /** Which devices of the tailnet the platform stands on, and whether each is as it must be. */
 import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import type { TailnetDevice } from "../../../systems/tailscale";
-import { fail, pass, type Outcome } from "../check";
+import { fail, pass, type Outcome } from "../../../command/outcome";
 
 export interface ExpectedDevice {
   readonly id: string;

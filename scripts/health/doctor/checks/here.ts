@@ -1,7 +1,8 @@
 /** What the machine that gvfx runs on must have. */
 import { statfs } from "node:fs/promises";
 import type { Environment } from "../../../../environments/schema";
-import { fail, pass, type Check } from "../check";
+import type { Check } from "../check";
+import { fail, pass } from "../../../command/outcome";
 
 const GIB = 2 ** 30;
 

@@ -11,11 +11,12 @@ import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
 import { homeOf } from "../../../deploy/images/reference";
-import { UnexpectedAnswer } from "../../../systems/http";
+import { UnexpectedResponse } from "../../../systems/http";
 import { registryName } from "../../../systems/registry";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { ask } from "../explain";
+import { checkService } from "../../../systems/service-check";
 
 const BUILT_FROM_APP: readonly ImageRole[] = ["backend", "frontend", "rlService"];
 
@@ -31,7 +32,7 @@ export function imageChecks(env: Environment): Check[] {
       title: `${role} can be pulled`,
       needs: [host, ...(needsLogin(env, host) ? ["REGISTRY_USERNAME, REGISTRY_PASSWORD"] : [])],
       run: (context) =>
-        ask(
+        checkService(
           service,
           () => checkImage(context, role, image, lock[role]),
           context.registryAt(host) === context.registry ? "registry.answers" : undefined,
@@ -73,7 +74,7 @@ async function checkImage(
       : fail(`${image} is pinned for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
   } catch (error) {
     // Docker Hub answers 401 for a repository that does not exist.
-    if (error instanceof UnexpectedAnswer && [401, 403].includes(error.status)) return denied;
+    if (error instanceof UnexpectedResponse && [401, 403].includes(error.status)) return denied;
     throw error;
   }
 }

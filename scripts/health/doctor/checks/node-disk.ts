@@ -1,7 +1,7 @@
 /** Node: space, inodes, how fast writes reach the disk, and the folder of the volumes. */
 import { Size } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {

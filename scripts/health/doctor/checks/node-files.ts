@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { FileFacts, NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { MIN_AUTHORITY_LIFE } from "../thresholds";

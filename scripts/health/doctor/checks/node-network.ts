@@ -1,6 +1,6 @@
 /** Node: its address and key in the tailnet, and whether it gets to what it needs. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { requiredEndpoints, UNREAL_NAME, type ProbedNode } from "../probe/plan";
 

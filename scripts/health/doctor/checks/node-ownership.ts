@@ -1,6 +1,6 @@
 /** Node: may foundation install its agents here? The deploy applies the same rule. */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 
 export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {

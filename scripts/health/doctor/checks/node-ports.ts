@@ -2,7 +2,7 @@
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Listener, NodeFacts } from "../probe/facts";
 import { endpointOf, type ProbedNode } from "../probe/plan";
 

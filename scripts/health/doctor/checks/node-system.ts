@@ -1,7 +1,7 @@
 /** Node: login, platform, tools, programs, Docker, clock. */
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
 import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";

@@ -1,7 +1,8 @@
 /** Checks of the nodes. Each node is looked at once, by one login; what is seen is judged by the functions beside this file. */
 import type { Environment } from "../../../../environments/schema";
 import { SshFailure } from "../../../systems/ssh";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import type { NodeFacts } from "../probe/facts";
 import { UnreadableFacts } from "../probe/parse-facts";

@@ -1,9 +1,10 @@
 /** Checks of the image registry, from this machine; the nodes' own credentials are checks of the nodes. */
 import type { Environment } from "../../../../environments/schema";
 import type { PullVerdict } from "../../../systems/registry";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { ask, type Service } from "../explain";
+import { checkService, type Service } from "../../../systems/service-check";
 
 const CREDENTIALS = "REGISTRY_USERNAME, REGISTRY_PASSWORD";
 
@@ -26,7 +27,8 @@ export function registryChecks(env: Environment): Check[] {
     target: "Registry",
     title,
     needs,
-    run: (context) => ask(service(context), () => run(context), id === "answers" ? undefined : "registry.answers"),
+    run: (context) =>
+      checkService(service(context), () => run(context), id === "answers" ? undefined : "registry.answers"),
   });
   return [
     check("answers", "answers", answers, [host]),

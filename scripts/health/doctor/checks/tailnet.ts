@@ -2,9 +2,10 @@
 import { hasTailnet, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import type { Environment } from "../../../../environments/schema";
 import { TailscaleDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { ask } from "../explain";
+import { checkService } from "../../../systems/service-check";
 import { allowsAllImplicitly, candidatePolicy } from "../policy-candidate";
 import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome, type ExpectedDevice } from "./devices";
 
@@ -35,7 +36,7 @@ export function tailnetChecks(env: Environment): Check[] {
     target: "Tailnet",
     title,
     needs: [service.address, CREDENTIALS],
-    run: (context) => ask(service, () => withCredentials(context, run)),
+    run: (context) => checkService(service, () => withCredentials(context, run)),
   });
   const ofDevices =
     (judge: (devices: readonly TailnetDevice[]) => Outcome) =>

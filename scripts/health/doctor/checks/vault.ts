@@ -3,10 +3,11 @@ import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
 import type { VaultHealth, VaultMount } from "../../../systems/vault";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
 import type { DoctorContext } from "../context";
-import { ask, type Service } from "../explain";
+import { checkService, type Service } from "../../../systems/service-check";
 import { MIN_TOKEN_LIFE, MIN_VAULT, SERVER_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 
@@ -36,7 +37,7 @@ export function vaultChecks(env: Environment): Check[] {
     run: (context) => {
       if (needs.includes(TOKEN) && !context.credentials.vaultToken)
         return Promise.resolve(inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN));
-      return ask(
+      return checkService(
         service(context, server),
         () => (needs.includes(TOKEN) ? whileUnsealed(context, run) : run(context)),
         after === `vault.${id}` ? undefined : after,

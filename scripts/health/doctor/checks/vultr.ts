@@ -1,8 +1,9 @@
 /** Checks of Vultr, which makes the witness. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Check, type Outcome } from "../check";
+import type { Check } from "../check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { ask } from "../explain";
+import { checkService } from "../../../systems/service-check";
 
 type VultrEnvironment = Extract<Environment["vultr"], { enabled: true }>;
 const SERVICE = {
@@ -25,7 +26,7 @@ export function vultrChecks({ vultr }: Environment): Check[] {
     target: "Vultr",
     title,
     needs: [SERVICE.address, ...needs],
-    run: (context) => ask(SERVICE, () => run(context)),
+    run: (context) => checkService(SERVICE, () => run(context)),
   });
   return [
     check("plan", `plan ${vultr.plan} in ${vultr.region}`, [], ({ vultr: api }) => plan(vultr, api)),

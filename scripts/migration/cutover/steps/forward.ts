@@ -1,7 +1,7 @@
 /** The way forward: from legacy to Nomad, in order. */
 import { STACK_IDS } from "../../../../contracts/stacks";
-import { fail, inconclusive } from "../../../health/doctor/check";
-import { until } from "../../../procedure/until";
+import { fail, inconclusive } from "../../../command/outcome";
+import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step, type StepContext } from "../step";
 import { BUDGET_TEXT } from "../watch-progress";
@@ -160,7 +160,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       ],
       async perform({ world, signal }) {
         await world.setSwitch("sections", "open");
-        return until(
+        return pollUntil(
           () => world.sections("open", signal),
           ({ verdict }) => verdict === "pass",
           { ms: SWITCHED_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock: world.clock, signal },
@@ -296,7 +296,7 @@ export async function landOn(
   side: "legacy" | "nomad",
   { trafficRequests, commands }: CutoverSettings,
 ) {
-  const { requests, failed, bySide } = await until(
+  const { requests, failed, bySide } = await pollUntil(
     () => world.traffic(trafficRequests, signal),
     (seen) => seen.failed > 0 || seen.bySide[side] === seen.requests,
     { ms: SWITCHED_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock: world.clock, signal },

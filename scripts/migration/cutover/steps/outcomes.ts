@@ -1,5 +1,5 @@
 /** Outcomes that several steps give. */
-import { fail, inconclusive, type Outcome } from "../../../health/doctor/check";
+import { fail, inconclusive, type Outcome } from "../../../command/outcome";
 import type { GiveResult } from "../../../worker/give";
 import type { CutoverSettings } from "../settings";
 import type { Workers } from "../world";

@@ -1,5 +1,5 @@
 /** The way back: Nomad's worker first, then the legacy worker, API and frontend, then the data if asked. Each step finds what is so already, wherever the way forward ended. */
-import { fail, pass, type Outcome } from "../../../health/doctor/check";
+import { fail, pass, type Outcome } from "../../../command/outcome";
 import { DATA_BACK } from "../planner";
 import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step } from "../step";

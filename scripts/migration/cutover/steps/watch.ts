@@ -1,5 +1,5 @@
 /** The watch: waits until the guardian's entries prove enough healthy time, then checks the worker and its data directly. */
-import { fail, inconclusive, pass, type Outcome } from "../../../health/doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { readGuardian } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { StepContext, StepOutcome } from "../step";

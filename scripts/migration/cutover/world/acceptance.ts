@@ -1,5 +1,5 @@
 /** The acceptance commands as gates of a cutover. */
-import type { Door } from "../../../systems/door";
+import type { Connection } from "../../../systems/connection";
 import { sectionsOptions, smokeOptions } from "../../../health/acceptance/options";
 import { foldChecks, runAcceptance } from "../../../health/acceptance/result";
 import { sectionChecks } from "../../../health/acceptance/sections";
@@ -11,24 +11,24 @@ import type { CutoverWorld } from "../world";
 export const DATA_CHECKS = ["fresh", "alive"];
 
 export function acceptanceGates(
-  door: Door,
+  connection: Connection,
   { commands }: CutoverSettings,
 ): Pick<CutoverWorld, "smoke" | "freshData" | "sections"> {
   return {
     smoke: async (side, signal) =>
       foldChecks(
-        await runAcceptance(smokeChecks(await smokeOptions(door, side, signal)), signal),
+        await runAcceptance(smokeChecks(await smokeOptions(connection, side, signal)), signal),
         `${commands.smoke}${side === "nomad" ? "" : ` --side ${side}`}`,
       ),
     async freshData(signal) {
-      const checks = smokeChecks(await smokeOptions(door, "nomad", signal)).filter(({ id }) =>
+      const checks = smokeChecks(await smokeOptions(connection, "nomad", signal)).filter(({ id }) =>
         DATA_CHECKS.includes(id),
       );
       return foldChecks(await runAcceptance(checks, signal), commands.smoke);
     },
     sections: async (expected, signal) =>
       foldChecks(
-        await runAcceptance(sectionChecks(await sectionsOptions(door, expected)), signal),
+        await runAcceptance(sectionChecks(await sectionsOptions(connection, expected)), signal),
         `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,
       ),
   };

@@ -1,6 +1,6 @@
 /** A measured coverage as the outcome of a gate. Pure. */
 import { listed } from "../../../health/acceptance/result";
-import { fail, inconclusive, pass, type Outcome } from "../../../health/doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { CoverageReport } from "../../../data/backfill/report";
 
 export function coverageOutcome(

@@ -1,8 +1,8 @@
 /** The data move as a cutover relies on it: its evidence, the snapshot that is the way back, and the way back itself. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fail, pass } from "../../../health/doctor/check";
-import { Refusal } from "../../../command/frame";
+import { fail, pass } from "../../../command/outcome";
+import { UserError } from "../../../command/errors";
 import { lastMove, type KeptMove } from "../../data-move/last-move";
 import { isMoveHalfDone, situationOf, undoMove, type MoverOptions } from "../../data-move/mover";
 import { recordMove } from "../../data-move/record";
@@ -69,7 +69,7 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
   try {
     if (!isUndone) await undoMove(options, true);
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof UserError)) throw error;
     const refused = fail(error.message, commands.undo);
     return isMoveHalfDone(journal.entries()) ? refused : markUnchanged(refused);
   }

@@ -1,9 +1,9 @@
 /** The legacy host in earnest: worker and API by their pid files, the frontend by the environment's commands. */
-import { LEASE_PROGRAM } from "../../data-move/world/legacy";
-import { legacyHost, type HostCommands } from "../../data-move/world/ssh-host";
-import { reachScript, startScript } from "../../data-move/world/host-scripts";
-import { inCheckout } from "../../data-move/world/shell";
-import type { ProcessSeen } from "../../data-move/world";
+import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
+import { legacyHost, type HostCommands } from "../../../systems/legacy/host";
+import { reachScript, startScript } from "../../../systems/legacy/scripts";
+import { inCheckout } from "../../../systems/legacy/shell";
+import type { HostProcess } from "../../../systems/legacy/types";
 import type { Legacy, LegacyProcess } from "../world";
 
 /** A frontend is there some seconds after its start; a busy host takes longer. */
@@ -38,7 +38,7 @@ export function legacySide({
     }
     return false;
   };
-  const named = ({ pid, args }: ProcessSeen): string => `process ${pid} (${args.trim()})`;
+  const named = ({ pid, args }: HostProcess): string => `process ${pid} (${args.trim()})`;
   const frontend = {
     async start(): Promise<void> {
       if (await answers()) return;
@@ -59,7 +59,7 @@ export function legacySide({
   };
   return {
     async worker() {
-      const { running, ours, strangers } = (await host.look()).writers.worker;
+      const { running, ours, strangers } = (await host.inspect()).writers.worker;
       return {
         running: running && named(running),
         ours,
@@ -70,7 +70,7 @@ export function legacySide({
     stop: (process: LegacyProcess) => (process === "frontend" ? frontend.stop() : host.stop(process)),
     start: (process: LegacyProcess) => (process === "frontend" ? frontend.start() : host.start([process])),
     async convexUrls() {
-      const { writers } = await host.look();
+      const { writers } = await host.inspect();
       return new Map(
         Object.entries(writers).flatMap(([process, { running, convexUrl }]) =>
           running ? [[process, convexUrl ?? "unknown"] as const] : [],

@@ -1,7 +1,7 @@
 /** What a cutover needs beyond the checks of `gvfx doctor`: a Nomad with a leader and every node ready, and a legacy host that answers. */
 import { z } from "zod";
 import type { NomadApi } from "../../../systems/nomad/api";
-import { fail, inconclusive, pass, type Outcome } from "../../../health/doctor/check";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Checked } from "../../../health/acceptance/result";
 import type { Legacy } from "../world";
 

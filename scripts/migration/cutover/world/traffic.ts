@@ -2,7 +2,7 @@
 import { SIDE_HEADER } from "../../../../constructs/gateway/haproxy";
 import { Duration } from "../../../../contracts/units";
 import { request } from "../../../systems/http";
-import type { Door } from "../../../systems/door";
+import type { Connection } from "../../../systems/connection";
 import type { TrafficSeen } from "../world";
 
 /** A page or a read answers within a second; nobody waits for longer than the gateway itself does for ordinary calls. */
@@ -18,7 +18,7 @@ export interface TrafficOptions {
 }
 
 /** Of every gateway, a read of the API and a page of the frontend. @throws Error when a lab publishes no port of one */
-export function gatewayUrls({ env, urls }: Door): string[] {
+export function gatewayUrls({ env, urls }: Connection): string[] {
   return env.nodes.flatMap(({ name, tailnetAddress: address }) => {
     const at = (port: number): string => urls(`the gateway of ${name}`, [{ name, address, port }])[0];
     return [`${at(env.ports.api)}/health`, `${at(env.ports.frontend)}/`];

@@ -1,8 +1,8 @@
 /** The worker's lease as a cutover uses it: given and taken away by the functions of `gvfx lease`. */
-import { Interrupted } from "../../../command/interrupt";
+import { Interrupted } from "../../../command/errors";
 import { assessLease, type Commands } from "../../../worker/assess";
 import { giveWorker } from "../../../worker/give";
-import { lookAtLease } from "../../../worker/look";
+import { readLease } from "../../../worker/read-lease";
 import type { LeaseSources } from "../../../worker/sources";
 import { takeWorker } from "../../../worker/take";
 import type { WorkerLease } from "../world";
@@ -10,7 +10,7 @@ import type { WorkerLease } from "../world";
 export function workerLease(sources: LeaseSources, commands: Commands): WorkerLease {
   return {
     async holder() {
-      const { holder } = assessLease(await lookAtLease(sources), commands);
+      const { holder } = assessLease(await readLease(sources), commands);
       return holder && (holder.side ?? "other");
     },
     give: (to, { legacyWorkerStopped }, signal) => giveWorker(sources, to, { commands, legacyWorkerStopped, signal }),

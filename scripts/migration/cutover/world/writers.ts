@@ -1,5 +1,5 @@
 /** Which workers run on a machine, by its processes, and what connections to the exchange they hold. */
-import type { Side } from "../../../worker/sources";
+import type { Side } from "../../../systems/sides";
 import type { WriterSeen } from "../world";
 
 /** Part of the worker's command line, as the app starts it. */

@@ -1,17 +1,10 @@
 /** Stops the writers in an order that leaves nothing half done: trading, open orders, worker, API. */
-import { until } from "../../../procedure/until";
-import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../app-variables";
+import { pollUntil } from "../../../command/poll";
+import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
 import { Refused, RefusedUnchanged, type Step, type StepContext } from "../step";
-import {
-  asPreflightSaw,
-  effectiveValues,
-  filesElsewhere,
-  requireRunning,
-  startWriters,
-  switchesOn,
-  writersElsewhere,
-} from "./source";
-import { TradingImpossible, WRITERS, type KillSwitch, type World } from "../world";
+import { asPreflightSaw, filesElsewhere, requireRunning, startWriters, switchesOn, writersElsewhere } from "./source";
+import { TradingImpossible, type KillSwitch, type World } from "../world";
+import { WRITERS } from "../../../systems/legacy/types";
 
 /** An order at the market settles within seconds. */
 const ASK_ORDERS_EVERY_MS = 5_000;
@@ -38,7 +31,7 @@ export const noteTrading: Step<"note-trading"> = {
       if (!options.appCannotTrade) throw new Refused([unreadable(error)]);
       const [values, host] = await Promise.all([
         effectiveValues(world.host, settings, TIMESCALE_SWITCHES),
-        world.host.look(),
+        world.host.inspect(),
       ]);
       if (switchesOn(values, host).some(({ key }) => key === RL_OPS_KEY)) throw new Refused([tradesAllTheSame]);
       say(`there is no kill switch to throw: ${error.message}`);
@@ -238,7 +231,7 @@ export const stop: Step<"stop"> = {
     const files = await filesElsewhere(context);
     if (files.length > 0) throw new Refused(files, `Nothing was started. Then go on: ${settings.commands.undo}`);
     // Legacy's own Convex still has the runs that the freeze cut off. They would block the app's ingest for half an hour.
-    if ((await world.host.look()).writers.worker.running === undefined)
+    if ((await world.host.inspect()).writers.worker.running === undefined)
       await world.source
         .closeRuns()
         .catch((error: Error) => say(`runs that count as running were left: ${error.message}`));
@@ -252,7 +245,7 @@ export const stop: Step<"stop"> = {
 
 /** @param when what follows "runs" in the sentence */
 export async function mustBeDead({ host, api }: World, when: string): Promise<void> {
-  const { writers } = await host.look();
+  const { writers } = await host.inspect();
   const alive = WRITERS.flatMap((writer) => {
     const { running, strangers } = writers[writer];
     return [...(running ? [running] : []), ...strangers].map(
@@ -271,7 +264,7 @@ export async function mustBeDead({ host, api }: World, when: string): Promise<vo
 }
 
 export async function untilHealthy({ api, clock }: World, signal: AbortSignal): Promise<void> {
-  const problem = await until(
+  const problem = await pollUntil(
     () =>
       api.healthy().then(
         () => undefined,

@@ -1,11 +1,18 @@
 /** Checks everything that can be known before anything is changed, and reports all problems at once. */
-import { CONVEX_KEY, RL_OPS_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../app-variables";
+import {
+  CONVEX_KEY,
+  RL_OPS_KEY,
+  TIMESCALE_KEY,
+  TIMESCALE_SWITCHES,
+  effectiveValues,
+} from "../../../systems/legacy/variables";
 import { setsKey } from "../env-file";
 import type { EnvFile, Facts } from "../facts";
 import { Refused, type MoveSettings, type Step, type StepContext } from "../step";
 import { tradesAllTheSame, unreadable } from "./freeze";
-import { effectiveValues, foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
-import { PROGRAMS, TradingImpossible, WRITERS, type HostSeen, type World } from "../world";
+import { foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
+import { TradingImpossible, type World } from "../world";
+import { PROGRAMS, WRITERS, type HostStatus } from "../../../systems/legacy/types";
 
 export const preflight: Step<"preflight"> = {
   id: "preflight",
@@ -38,7 +45,7 @@ export async function lookAtEverything({
     }
   };
   const [host, files, , source, target, owners, evidence, free] = await Promise.all([
-    look("the legacy host", () => world.host.look()),
+    look("the legacy host", () => world.host.inspect()),
     look("the legacy host's env files", () => envFilesOf(world, settings)),
     look("legacy's API", async () => {
       await world.api.healthy();
@@ -166,7 +173,7 @@ async function convexOf(
   return { counts, variables };
 }
 
-function hostProblems({ writers }: HostSeen, settings: MoveSettings): string[] {
+function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
   const problems: string[] = [];
   for (const writer of WRITERS) {
     const { running, ours, strangers, convexUrl } = writers[writer];

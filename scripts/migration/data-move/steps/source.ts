@@ -2,8 +2,9 @@
 import { existsSync } from "node:fs";
 import { Refused, type MoveSettings, type StepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
-import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../app-variables";
-import { WRITERS, type HostSeen, type LegacyHost, type Owners, type World, type Writer } from "../world";
+import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../systems/legacy/variables";
+import type { Owners, World } from "../world";
+import { WRITERS, type HostStatus, type Writer } from "../../../systems/legacy/types";
 
 const LOOPBACK = ["localhost", "127.0.0.1", "[::1]"];
 
@@ -15,16 +16,6 @@ export function isSource(url: string, { sourceUrl, hostAddress }: MoveSettings):
   return one.port === other.port && one.protocol === other.protocol && host === other.hostname;
 }
 
-/** What the env files give the legacy processes: of each key that is asked for and set, the value of the first file that sets it. */
-export async function effectiveValues(
-  host: LegacyHost,
-  { envFiles }: Pick<MoveSettings, "envFiles">,
-  keys: readonly string[],
-): Promise<Readonly<Record<string, string>>> {
-  const values = await Promise.all(envFiles.map((path) => host.envValues(path, keys)));
-  return Object.assign({}, ...values.reverse()) as Record<string, string>;
-}
-
 export interface SwitchOn {
   readonly key: string;
   /** Writers with the switch in their environment alone: set by a unit or a shell, or by a file when they started. Empty when an env file sets it. */
@@ -32,7 +23,7 @@ export interface SwitchOn {
 }
 
 /** TIMESCALE_ switches that an env file or the environment of a running writer turns on. @param values of the env files */
-export function switchesOn(values: Readonly<Record<string, string>>, host: HostSeen | undefined): SwitchOn[] {
+export function switchesOn(values: Readonly<Record<string, string>>, host: HostStatus | undefined): SwitchOn[] {
   return TIMESCALE_SWITCHES.flatMap((key) => {
     const running = WRITERS.filter((writer) => isOn(host?.writers[writer].variables[key]));
     if (isOn(values[key])) return [{ key, onlyOf: [] }];
@@ -120,7 +111,7 @@ export async function startWriters(
 
 /** A process may exit right after its start. @throws Refused when one of `wanted` is not running */
 export async function requireRunning({ host }: World, wanted: readonly Writer[]): Promise<void> {
-  const { writers } = await host.look();
+  const { writers } = await host.inspect();
   const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
   if (stopped.length > 0)
     throw new Refused(
@@ -179,7 +170,7 @@ export async function writersElsewhere({
   world,
   settings,
 }: Pick<StepContext, "world" | "settings">): Promise<string[]> {
-  const { writers } = await world.host.look();
+  const { writers } = await world.host.inspect();
   return WRITERS.flatMap((writer) => {
     const { running, convexUrl } = writers[writer];
     return !running || convexUrl === undefined || isSource(convexUrl, settings)
@@ -194,7 +185,7 @@ export async function writersElsewhere({
 /** Of env files and of writers that run, what still names the platform's database of TIMESCALE_URL: a sentence each, without the address, which holds a password. */
 export async function databaseInUse({ world, settings }: StepContext, target: string): Promise<string[]> {
   const [{ writers }, ...files] = await Promise.all([
-    world.host.look(),
+    world.host.inspect(),
     ...settings.envFiles.map(async (path) => ({ path, values: await world.host.envValues(path, [TIMESCALE_KEY]) })),
   ]);
   return [

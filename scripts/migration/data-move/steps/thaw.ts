@@ -1,13 +1,13 @@
 /** Records the proof, points the legacy processes at the new Convex, and starts them again. */
-import { until } from "../../../procedure/until";
-import { CONVEX_KEY, TIMESCALE_KEY } from "../app-variables";
+import { pollUntil } from "../../../command/poll";
+import { CONVEX_KEY, TIMESCALE_KEY, effectiveValues } from "../../../systems/legacy/variables";
 import { withAssignmentsOf, withValues } from "../env-file";
 import { evidenceRecord, recordMove } from "../record";
 import { Refused, type Step, type StepContext } from "../step";
-import { WRITERS } from "../world";
+import { WRITERS } from "../../../systems/legacy/types";
 import { requireExportedRows, stillAsExported } from "./data";
 import { killSwitchAsItWas, stillFrozen, untilHealthy } from "./freeze";
-import { effectiveValues, foundFromHost, requireRunning, startWriters } from "./source";
+import { foundFromHost, requireRunning, startWriters } from "./source";
 
 const LOOK_EVERY_MS = 2_000;
 const GIVEN_UP = "given-up.zip";
@@ -171,7 +171,7 @@ export const start: Step<"start"> = {
     await startWriters(context, running);
     if (running.includes("api")) await untilHealthy(world, signal);
     await requireRunning(world, running);
-    const { writers } = await world.host.look();
+    const { writers } = await world.host.inspect();
     const values = await newValues(context);
     const elsewhere = WRITERS.flatMap((writer) => {
       const { convexUrl, variables } = writers[writer];
@@ -252,7 +252,7 @@ export const writing: Step<"writing"> = {
     if (!fact("preflight").running.includes("worker")) return { run: null };
     // Compared with the newest that was imported: both times are of one clock, the legacy host's.
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
-    const run = await until(() => world.target.newestRun(), isNew, {
+    const run = await pollUntil(() => world.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,
       everyMs: LOOK_EVERY_MS,
       clock: world.clock,

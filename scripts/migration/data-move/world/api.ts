@@ -3,7 +3,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../../contracts/http";
 import { ProblemError } from "../../../../contracts/problem";
 import { Duration } from "../../../../contracts/units";
-import { request, UnexpectedAnswer, type Answer } from "../../../systems/http";
+import { request, UnexpectedResponse, type HttpResponse } from "../../../systems/http";
 import { parseJson } from "../../../command/json";
 import { TradingImpossible, type KillSwitch, type LegacyApi } from "../world";
 
@@ -33,7 +33,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
     method: "GET" | "POST",
     path: string,
     { body, answerTimeout = ANSWER_TIMEOUT }: { readonly body?: object; readonly answerTimeout?: Duration } = {},
-  ): Promise<Answer> => {
+  ): Promise<HttpResponse> => {
     const bearer = await token();
     return request(`${address}${path}`, {
       method,
@@ -48,14 +48,14 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
       ...(body ? { body: JSON.stringify(body) } : {}),
     });
   };
-  const must = <T>(answer: Answer, schema: z.ZodType<T>, what: string): T => {
+  const must = <T>(answer: HttpResponse, schema: z.ZodType<T>, what: string): T => {
     if (answer.status === 401)
       throw new Error(
         `the legacy API refuses the API_TOKEN of its own env files (status 401): it runs with another one; restart it, and repeat`,
       );
-    if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, what);
+    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     const read = schema.safeParse(parseJson(answer.text));
-    if (!read.success) throw new UnexpectedAnswer(answer.status, `${what} (in a form that is not known)`);
+    if (!read.success) throw new UnexpectedResponse(answer.status, `${what} (in a form that is not known)`);
     return read.data;
   };
   return {
@@ -65,7 +65,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
         connectTimeout: Duration.seconds(3),
         answerTimeout: Duration.seconds(5),
       });
-      if (status !== 200) throw new UnexpectedAnswer(status, "the legacy API's /health");
+      if (status !== 200) throw new UnexpectedResponse(status, "the legacy API's /health");
     },
     async agents() {
       const answer = await send("GET", "/agents");

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
 import { parseJson } from "../../../command/json";
 import type { Environment } from "../../../../environments/schema";
-import type { Variables } from "../../../systems/credentials";
+import type { Variables } from "../../../command/io";
 import type { AppSource } from "../world";
 import { refuseExampleHost } from "../../../systems/example-hosts";
 

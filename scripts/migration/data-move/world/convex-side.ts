@@ -6,7 +6,7 @@ import type { Progress } from "../../../command/progress";
 import { openSnapshot } from "../../../data/snapshot/open";
 import { validateAgainst } from "../../../data/convex/against";
 import { exportSnapshot } from "../../../data/convex/export";
-import { importSnapshot } from "../../../data/convex/import";
+import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningRuns, RUNS_TABLE } from "../../../data/convex/runs";
 import type { OpenedSide } from "../../../data/convex/sides";
 import type { ConvexSide } from "../world";

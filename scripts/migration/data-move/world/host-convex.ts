@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { World } from "../world";
-import { FUNCTIONS, inCheckout } from "./shell";
+import { FUNCTIONS, inCheckout } from "../../../systems/legacy/shell";
 
 /** The same question as ConvexInstance.imports asks. */
 const QUESTION = JSON.stringify({ path: "_system/cli/queryImport:list", args: [{}], format: "convex_encoded_json" });

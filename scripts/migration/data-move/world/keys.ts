@@ -2,7 +2,7 @@
 import type { KvPaths } from "../../../../contracts/kv";
 import { ConsulKv } from "../../../systems/consul/kv";
 import { consulServers } from "../../../systems/consul/servers";
-import { UnexpectedAnswer, type TransportOptions } from "../../../systems/http";
+import { UnexpectedResponse, type TransportOptions } from "../../../systems/http";
 import type { Evidence, Keys } from "../world";
 
 /** As constructs/cutover/evidence.ts names it. */
@@ -41,7 +41,7 @@ export function consulKeys(
         throw new Error(
           `the token may not write Consul's keys below ${paths.evidence}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
         );
-      if (answer.status !== 200) throw new UnexpectedAnswer(answer.status, `Consul's transaction on ${verdictKey}`);
+      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's transaction on ${verdictKey}`);
     },
   };
 }

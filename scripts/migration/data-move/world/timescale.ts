@@ -5,15 +5,12 @@
  */
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
-import type { Side } from "../../../worker/sources";
+import type { Side } from "../../../systems/sides";
 import type { Timescale } from "../world";
-import { inCheckout } from "./shell";
+import { inCheckout } from "../../../systems/legacy/shell";
+import { inBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
 
 type Named = NonNullable<Environment["dataMove"]["timescale"]>;
-
-/** Rows read alike in both: a hash over their text must not depend on a server's settings. */
-const OPTIONS =
-  "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
 const PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
 
 export interface TimescaleOptions {
@@ -29,8 +26,8 @@ export interface TimescaleOptions {
 
 export function timescale({ named, checkout, sourceUrl, targetUrl, run }: TimescaleOptions): Timescale {
   const bash = (body: string): Promise<readonly string[]> => run(inBash(checkout, body));
-  const source = async (): Promise<string> => connection((await sourceUrl()) ?? "");
-  const target = async (): Promise<string> => connection(await targetUrl());
+  const source = async (): Promise<string> => libpqVariables((await sourceUrl()) ?? "");
+  const target = async (): Promise<string> => libpqVariables(await targetUrl());
   const psql = async (side: Side, sql: string): Promise<readonly string[]> =>
     bash(psqlScript(side === "legacy" ? await source() : await target(), sql));
   const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${literal(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;
@@ -142,32 +139,4 @@ mv -f ${quoted(`${file}.part`)} ${quoted(file)}`);
   };
 }
 
-const inBash = (checkout: string, body: string): string =>
-  inCheckout(checkout, `bash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`);
-
-const psqlScript = (variables: string, sql: string): string =>
-  `export ${variables} PGOPTIONS=${quoted(OPTIONS)}\npsql -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
-
-/** Asks a database from the legacy host. @param url postgres://… */
-export const askFromHost = (checkout: string, url: string, sql: string): string =>
-  inBash(checkout, psqlScript(connection(url), sql));
-
 const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
-
-/** As libpq's variables, quoted for a shell. @throws Error when it is no address of a database */
-export function connection(url: string): string {
-  if (!URL.canParse(url) || !/^postgres(ql)?:$/.test(new URL(url).protocol))
-    throw new Error("TIMESCALE_URL is no address of a Postgres (postgres://user:password@host:port/database)");
-  const { hostname, port, username, password, pathname, searchParams } = new URL(url);
-  const values: Readonly<Record<string, string>> = {
-    PGHOST: hostname,
-    PGPORT: port || "5432",
-    PGUSER: decodeURIComponent(username),
-    PGPASSWORD: decodeURIComponent(password),
-    PGDATABASE: decodeURIComponent(pathname.slice(1)),
-    ...(searchParams.get("sslmode") ? { PGSSLMODE: searchParams.get("sslmode")! } : {}),
-  };
-  return Object.entries(values)
-    .map(([name, value]) => `${name}=${quoted(value)}`)
-    .join(" ");
-}

@@ -1,0 +1,46 @@
+/** Runs a command's handler, and turns its result, error or interrupt into an exit code. */
+import type { Command } from "commander";
+import { formatError } from "../../environments/errors";
+import { ExitError, Interrupted, UserError } from "./errors";
+import { EXIT, readExitCodes } from "./exit-codes";
+import { withInterruptSignal } from "./interrupt";
+import type { ResolvedIo } from "./io";
+
+/** The exit code. @default EXIT.ok */
+export type HandlerResult = number | undefined | void | Promise<number | undefined | void>;
+
+export interface ActionOptions<Context> {
+  /** @default the error's message */
+  readonly explain?: (error: unknown, context: Context) => string | Promise<string>;
+  /** Makes an interrupt abort the handler's signal. Without it the process ends at once, which suits short, read-only commands. */
+  readonly interrupt?: {
+    /** Printed at once. */
+    readonly notice?: (context: Context) => string;
+    /** Printed instead of the error that the handler ends with. */
+    readonly result?: string;
+  };
+}
+
+/** @throws ExitError */
+export async function runAction<Context extends ResolvedIo>(
+  command: Command,
+  createContext: (signal: AbortSignal) => Context,
+  handler: (context: Context) => HandlerResult,
+  { explain = formatError, interrupt }: ActionOptions<Context>,
+): Promise<void> {
+  const run = async (signal: AbortSignal): Promise<void> => {
+    const context = createContext(signal);
+    signal.addEventListener("abort", () => interrupt?.notice && context.logError(interrupt.notice(context)));
+    try {
+      process.exitCode = (await handler(context)) ?? EXIT.ok;
+    } catch (error) {
+      const interrupted = signal.aborted || error instanceof Interrupted;
+      throw new ExitError(
+        (signal.aborted && interrupt?.result) || (await explain(error, context)),
+        interrupted ? EXIT.interrupted : error instanceof UserError ? EXIT.failed : readExitCodes(command).onError,
+        error,
+      );
+    }
+  };
+  await (interrupt ? withInterruptSignal(run) : run(new AbortController().signal));
+}

@@ -1,0 +1,46 @@
+/** The input and output of a command. */
+import { readText } from "../../contracts/text-file";
+import { formatJson } from "./json";
+import { wrapSentences, writeStderr, writeStdout } from "./output";
+import { silentProgress, terminalProgress, type Progress } from "./progress";
+
+/** Environment variables. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** Tests pass their own. */
+export interface CommandIo {
+  /** @default those of the process */
+  readonly variables?: Variables;
+  /** The result. @default standard output */
+  readonly write?: (text: string) => void;
+  /** Errors, warnings and progress. @default standard error */
+  readonly logError?: (text: string) => void;
+  /** @default a bar on standard error */
+  readonly progress?: Progress;
+  readonly readFile?: (path: string) => string;
+  readonly now?: () => Date;
+}
+
+export interface ResolvedIo extends Required<CommandIo> {
+  readonly json: boolean;
+  /** Logs a line of progress, except with --json. */
+  readonly say: (line: string) => void;
+  /** Prints `document` with --json, otherwise `text`. */
+  readonly printResult: (document: unknown, text: string | (() => string)) => void;
+}
+
+export function resolveIo(io: CommandIo, json: boolean): ResolvedIo {
+  const { variables = process.env, write = writeStdout, readFile = readText, now = () => new Date() } = io;
+  const logError = (text: string): void => (io.logError ?? writeStderr)(wrapSentences(text));
+  return {
+    variables,
+    readFile,
+    write,
+    logError,
+    now,
+    json,
+    progress: io.progress ?? (json ? silentProgress : terminalProgress(process.stderr)),
+    say: json ? () => undefined : logError,
+    printResult: (document, text) => write(json ? formatJson(document) : typeof text === "string" ? text : text()),
+  };
+}

@@ -1,0 +1,132 @@
+/** Past events, from what Nomad still knows: nodes that were away, jobs without a running copy, and deploys. Pure. */
+import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
+
+export interface HistoryEvent {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  /** Left out while the event lasts, and for an event without duration. */
+  readonly until?: number;
+  /** A node, a job, or some. */
+  readonly who: string;
+  readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said";
+  /** The node that took over, why a deploy failed, or the text of a message. */
+  readonly then?: string;
+}
+
+interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** A restart in place takes less, and users do not notice it. */
+const SHORTEST_MS = 1_000;
+/** One deploy brings several jobs. */
+const ONE_DEPLOY_MS = 120_000;
+
+export function listEvents(past: NomadHistory, since: number, now: number): HistoryEvent[] {
+  const away = new Map(past.nodes.map(({ name, events }) => [name, awayOf(events, now)]));
+  const nodes = past.nodes.flatMap(({ name, events }) => [
+    ...away.get(name)!.map((span) => lasting(name, "away", span, now)),
+    ...between(events, /marked as ineligible|drain strategy set/, /marked as eligible/, now).map((span) =>
+      lasting(name, "closed", span, now),
+    ),
+  ]);
+  const jobs = [...new Set(past.allocations.map(({ job }) => job))].flatMap((job) =>
+    gapsOf(
+      past.allocations.filter((it) => it.job === job),
+      away,
+      now,
+    ).map((gap): HistoryEvent => ({
+      ...lasting(job, "nothing ran", gap, now),
+      ...(gap.then ? { then: gap.then } : {}),
+    })),
+  );
+  return [...nodes, ...jobs, ...deploys(past)]
+    .filter(({ at, until }) => (until ?? at) >= since)
+    .sort((a, b) => a.at - b.at);
+}
+
+function lasting(who: string, what: HistoryEvent["what"], { from, to }: Span, now: number): HistoryEvent {
+  return { at: from, who, what, ...(to < now ? { until: to } : {}) };
+}
+
+const awayOf = (events: readonly PastEvent[], now: number): Span[] =>
+  between(events, /heartbeat missed/, /re-?registered/i, now);
+
+/** From each event that begins it to the next one that ends it. */
+function between(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now: number): Span[] {
+  const spans: Span[] = [];
+  let from: number | undefined;
+  for (const { at, what } of [...events].sort((a, b) => a.at - b.at)) {
+    if (begins.test(what)) from ??= at;
+    else if (from !== undefined && ends.test(what)) {
+      spans.push({ from, to: at });
+      from = undefined;
+    }
+  }
+  return from === undefined ? spans : [...spans, { from, to: now }];
+}
+
+/** When a copy ran, by its longest task: the other tasks prepare it or clean up after it. */
+function ran({ tasks, status, changedAt }: PastAllocation, now: number): Span[] {
+  const end = status === "running" ? now : changedAt;
+  const each = tasks.map(({ startedAt, finishedAt, events }): Span[] => {
+    if (startedAt === undefined) return [];
+    const steps = events.filter(({ what }) => /^(Started|Terminated|Killed)$/.test(what));
+    const spans: Span[] = [];
+    // Nomad keeps ten events: what came before them is known by the start alone.
+    let from: number | undefined = steps[0]?.what === "Started" ? undefined : startedAt;
+    for (const { at, what } of steps) {
+      if (what === "Started") from ??= at;
+      else if (from !== undefined) {
+        spans.push({ from, to: at });
+        from = undefined;
+      }
+    }
+    return from === undefined ? spans : [...spans, { from, to: finishedAt ?? end }];
+  });
+  const length = (spans: readonly Span[]): number => spans.reduce((sum, { from, to }) => sum + to - from, 0);
+  return each.reduce((longest, spans) => (length(spans) > length(longest) ? spans : longest), []);
+}
+
+/** Leaves out the time in which the copy's node was away: no client reached the copy then. */
+function reached(spans: readonly Span[], away: readonly Span[]): Span[] {
+  return away.reduce<Span[]>(
+    (left, gone) =>
+      left.flatMap(({ from, to }) =>
+        [
+          { from, to: Math.min(to, gone.from) },
+          { from: Math.max(from, gone.to), to },
+        ].filter((part) => part.from < part.to),
+      ),
+    [...spans],
+  );
+}
+
+function gapsOf(
+  allocations: readonly PastAllocation[],
+  away: ReadonlyMap<string, readonly Span[]>,
+  now: number,
+): (Span & { readonly then?: string })[] {
+  const runs = allocations
+    .flatMap((it) => reached(ran(it, now), away.get(it.node) ?? []).map((span) => ({ ...span, node: it.node })))
+    .sort((a, b) => a.from - b.from);
+  const gaps: (Span & { then?: string })[] = [];
+  let to = runs[0]?.from ?? now;
+  for (const run of runs) {
+    if (run.from - to >= SHORTEST_MS) gaps.push({ from: to, to: run.from, then: run.node });
+    to = Math.max(to, run.to);
+  }
+  return now - to >= SHORTEST_MS ? [...gaps, { from: to, to: now }] : gaps;
+}
+
+function deploys({ deployments }: NomadHistory): HistoryEvent[] {
+  const found: { at: number; jobs: string[]; what: HistoryEvent["what"]; then?: string }[] = [];
+  for (const { job, status, why, at } of [...deployments].sort((a, b) => a.at - b.at)) {
+    const failed = status === "failed";
+    const before = found.at(-1);
+    if (!failed && before?.what === "deployed" && at - before.at < ONE_DEPLOY_MS) before.jobs.push(job);
+    else found.push({ at, jobs: [job], what: failed ? "deploy failed" : "deployed", ...(failed ? { then: why } : {}) });
+  }
+  return found.map(({ jobs, ...rest }) => ({ ...rest, who: [...new Set(jobs)].join(", ") }));
+}

@@ -1,0 +1,17 @@
+/** What the migration adds to the CLI. */
+import type { Command } from "commander";
+import type { Environment } from "../../environments/schema";
+import { setImpliedClaimReader } from "../procedure/open-claims";
+import { cutoverCommand } from "./cutover/command";
+import { cutoverClaim } from "./cutover/half-done";
+import { moveCommands } from "./data-move/command";
+import { renderMigrationRunbooks } from "./runbooks";
+
+export const migration = {
+  commands(environment: () => Environment): Command[] {
+    setImpliedClaimReader(cutoverClaim);
+    return [cutoverCommand(environment)];
+  },
+  dataCommands: moveCommands,
+  pages: renderMigrationRunbooks,
+};

@@ -1,0 +1,113 @@
+/** The claims of an environment, and what is done under one. */
+import { hostname, userInfo } from "node:os";
+import { Option } from "commander";
+import { kvPaths } from "../../contracts/kv";
+import type { CommandContext } from "../systems/command-context";
+import { UserError } from "../command/errors";
+import { gvfxFor } from "../command/invocation";
+import { promptLine } from "../command/terminal";
+import { ConsulKv } from "../systems/consul/kv";
+import type { Connection } from "../systems/connection";
+import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim } from "./claims";
+
+type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
+let readImpliedClaim: ClaimReader | undefined;
+
+/** Release 10bdb83 stored no claim for a cutover. The registry supplies the reader that derives one from the ledger. */
+export function setImpliedClaimReader(reader: ClaimReader): void {
+  readImpliedClaim = reader;
+}
+
+/** @throws MissingCredential, or Error when a lab is not up */
+export function openClaims(connection: Connection, say?: (line: string) => void): Claims {
+  return new Claims({ ...optionsOf(connection), say, unwritten: async () => readImpliedClaim?.(connection, say) });
+}
+
+/** Without the cutover's ledger, which needs Nomad and can only add a resting claim. */
+export function openStoredClaims(connection: Connection, say?: (line: string) => void): Claims {
+  return new Claims({ ...optionsOf(connection), say });
+}
+
+function optionsOf(connection: Connection): ClaimsOptions {
+  const { env } = connection;
+  const { addresses, token, transport } = connection.consul();
+  return {
+    kv: new ConsulKv(addresses, token, transport),
+    key: kvPaths(env.nomad.namespace).claims,
+    by: `${userInfo().username}@${hostname()}`,
+    gvfx: gvfxFor(env.name),
+  };
+}
+
+export interface ClaimContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
+  /** Continue without a claim if the claims cannot be read. Never overrides a claim that was read. @default false */
+  readonly yes?: boolean;
+  /** Undefined where no operator can answer. @default the terminal, if there is one */
+  readonly ask?: (question: string) => Promise<string>;
+}
+
+export function yesOption(): Option {
+  return new Option("-y, --yes", "continue even if the claims cannot be read").default(false);
+}
+
+/**
+ * Takes a claim for a command that must also work while Consul is down.
+ * @returns undefined if the claims cannot be read and the operator chose to continue
+ * @throws UserError if another claim conflicts, or the operator did not confirm
+ */
+export function claimOrConfirm(
+  task: ClaimContext,
+  kind: ClaimKind,
+  id?: string,
+  locked?: boolean,
+): Promise<HeldClaim | undefined> {
+  return takeOrConfirm(task, () => openClaims(task.connection, task.logError).take(kind, id, locked));
+}
+
+/** Like {@link claimOrConfirm}, for a command that applies `stacks`. */
+export function claimForDeploy(task: ClaimContext, stacks: readonly string[]): Promise<HeldClaim | undefined> {
+  return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError).takeForDeploy(stacks));
+}
+
+/** Runs `work` under a claim that ends with the process. Its signal is also aborted when the claim is lost. */
+export async function withClaim<T>(
+  task: ClaimContext,
+  kind: ClaimKind,
+  work: (signal: AbortSignal, held: HeldClaim | undefined) => Promise<T>,
+): Promise<T> {
+  const held = await claimOrConfirm(task, kind);
+  try {
+    return await work(held ? AbortSignal.any([task.signal, held.lost]) : task.signal, held);
+  } finally {
+    await held?.release();
+  }
+}
+
+async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>): Promise<HeldClaim | undefined> {
+  try {
+    const held = await take();
+    // A failed release must not hide the result of the work.
+    const warn = (error: unknown): void =>
+      task.logError(
+        `the claim could not be released (${firstLine(error)}).\nFix: check it with ${gvfxFor(task.connection.env.name)} status`,
+      );
+    return { ...held, release: () => held.release().catch(warn), abandon: () => held.abandon().catch(warn) };
+  } catch (error) {
+    if (error instanceof UserError) throw error;
+    task.logError(
+      `the claims cannot be read or written (${firstLine(error)}). A data move, cutover, restore or deploy may be in progress`,
+    );
+    if (task.yes || (await confirm(task))) return undefined;
+    throw new UserError(
+      "stopped, because two procedures at once can start two workers or lose data.\n" +
+        "Fix: restore access to Consul; or make sure that no other procedure is in progress, and add --yes",
+    );
+  }
+}
+
+async function confirm(task: ClaimContext): Promise<boolean> {
+  const ask = "ask" in task ? task.ask : process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined;
+  return /^y(es)?$/i.test((await ask?.("Continue without a claim? [y/N] "))?.trim() ?? "");
+}
+
+const firstLine = (error: unknown): string => (error as Error).message.split("\n")[0];

@@ -1,0 +1,88 @@
+/** The command registry. Only this file imports migration/: to retire it, delete that folder and the lines that name it. */
+import { Command } from "commander";
+import type { Environment } from "../environments/schema";
+import { version } from "../package.json";
+import { acceptanceCommands } from "./health/acceptance/command";
+import { acceptanceDrillCommands } from "./drill/acceptance/command";
+import { alertsCommand } from "./health/alerts/command";
+import { dataCommand } from "./data/command";
+import { deployCommand } from "./deploy/command";
+import { whyCommand } from "./deploy/why/command";
+import { docsCommand, generatedPages, type PageSource } from "./build/docs/command";
+import { diffCommand } from "./deploy/diff/command";
+import { doctorCommand } from "./health/doctor/command";
+import { drillCommand } from "./drill/command";
+import { hcpCommand } from "./deploy/hcp/command";
+import { imagesCommand } from "./deploy/images/command";
+import { guardCommands } from "./systems/example-guard";
+import { requireCheckout } from "./command/invocation";
+import { labCommand } from "./lab/command";
+import { leaseCommand } from "./worker/command";
+import { previewCommand } from "./deploy/preview/command";
+import { openCommand } from "./health/inside/open";
+import { insideCommands } from "./health/inside/command";
+import { statusCommand } from "./health/status/command";
+import { renderCommand } from "./build/render";
+import { reviewCommand } from "./deploy/review/command";
+import { authorityCommand, rotateCommand } from "./keys/rotation/command";
+import { secretsCommand } from "./keys/secrets/command";
+import { migration } from "./migration/extension";
+
+/** A feature that can be removed as a whole. */
+interface Extension {
+  readonly commands: (environment: () => Environment) => Command[];
+  readonly dataCommands: (environment: () => Environment) => readonly Command[];
+  readonly pages: PageSource;
+}
+
+const extensions: Extension[] = [];
+extensions.push(migration);
+
+export function renderDocs(program: Command): ReturnType<typeof generatedPages> {
+  return generatedPages(
+    program,
+    extensions.map(({ pages }) => pages),
+  );
+}
+
+export function createProgram(environment: () => Environment): Command {
+  const program = new Command("gvfx")
+    .description(
+      "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by its name or the path of its file (default: production).",
+    )
+    .version(version);
+  const [lab, docs, drill] = [labCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
+  for (const command of [lab, docs, ...drill.commands])
+    command.hook("preAction", (_, action) => requireCheckout(action));
+  for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
+  const commands = [
+    previewCommand(environment),
+    doctorCommand(),
+    statusCommand(environment),
+    alertsCommand(environment),
+    ...insideCommands(environment),
+    openCommand(environment),
+    diffCommand(environment),
+    deployCommand(environment),
+    reviewCommand(environment),
+    secretsCommand(environment),
+    rotateCommand(environment),
+    authorityCommand(environment),
+    imagesCommand(environment),
+    hcpCommand(environment),
+    whyCommand(environment),
+    leaseCommand(environment),
+    dataCommand(
+      environment,
+      extensions.flatMap(({ dataCommands }) => dataCommands(environment)),
+    ),
+    ...extensions.flatMap(({ commands }) => commands(environment)),
+    ...acceptanceCommands(environment),
+    lab,
+    drill,
+    renderCommand(environment),
+    docs,
+  ];
+  for (const command of commands) program.addCommand(command);
+  return guardCommands(program);
+}

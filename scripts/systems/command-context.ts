@@ -1,0 +1,56 @@
+/** Gives a command's handler its environment, and the connection to that environment's systems. */
+import type { Command } from "commander";
+import type { Environment } from "../../environments/schema";
+import { runAction, type ActionOptions, type HandlerResult } from "../command/action";
+import { resolveIo, type CommandIo, type ResolvedIo } from "../command/io";
+import { connect } from "./connect";
+import type { Connection } from "./connection";
+import { checkEnvironment } from "./example-guard";
+
+/** `env` and `connection` are loaded on first use. */
+export interface CommandContext extends ResolvedIo {
+  readonly env: Environment;
+  readonly connection: Connection;
+  /** Aborted by an interrupt, if the command sets the `interrupt` option. */
+  readonly signal: AbortSignal;
+}
+
+export type Handler<Args extends unknown[]> = (context: CommandContext, ...args: Args) => HandlerResult;
+export type CommandOptions = ActionOptions<CommandContext>;
+
+/** Wraps a handler for Commander's `action()`. */
+export type ActionFactory = <Args extends unknown[]>(
+  handler: Handler<Args>,
+  options?: CommandOptions,
+) => (...args: [...Args, Command]) => Promise<void>;
+
+export function createActionFactory(
+  environment: () => Environment,
+  io: CommandIo = {},
+  defaults: CommandOptions = {},
+): ActionFactory {
+  const createContext = (command: Command, signal: AbortSignal): CommandContext => {
+    let env: Environment | undefined;
+    let connection: Connection | undefined;
+    return {
+      ...resolveIo(io, command.optsWithGlobals<{ json?: boolean }>().json === true),
+      signal,
+      get env() {
+        return (env ??= checkEnvironment(command, environment()));
+      },
+      get connection() {
+        return (connection ??= connect(this.env, this.variables, this.readFile));
+      },
+    };
+  };
+  return <Args extends unknown[]>(handler: Handler<Args>, options = defaults) =>
+    (...args: [...Args, Command]) => {
+      const command = args.at(-1) as Command;
+      return runAction(
+        command,
+        (signal) => createContext(command, signal),
+        (context) => handler(context, ...(args as unknown as Args)),
+        options,
+      );
+    };
+}

@@ -1,0 +1,13 @@
+/** The environment's name as an operator's word, for what users would notice. */
+import type { Environment } from "../../environments/schema";
+import { isDisposable } from "./connect";
+
+/**
+ * @param what this command does to the environment
+ * @param inLab the same where nobody is disturbed
+ * @throws Error unless it is a lab, or was named
+ */
+export function requireConfirmation(env: Environment, confirm: string | undefined, what: string, inLab: string): void {
+  if (!isDisposable(env) && confirm !== env.name)
+    throw new Error(`this ${what}; when that is meant, add --confirm ${env.name}. In the lab: ${inLab}`);
+}

@@ -1,0 +1,112 @@
+/** How the operator's machine reaches either side's Convex: its address, and its admin key on request. */
+import { ProblemError } from "../../../contracts/problem";
+import { JOBS } from "../../../contracts/services";
+import { quoted } from "../../../contracts/shell";
+import { withoutCredentials } from "../credentials";
+import type { Connection } from "../connection";
+import { commandHints } from "../connect";
+import { LEGACY } from "../machines";
+import { runScript } from "../ssh";
+import type { Side } from "../sides";
+import { instanceOfAdminKey } from "./admin-key";
+import { adminKeyStore } from "./admin-key-store";
+
+/** Variable with the legacy side's key, for a host where no command prints it. */
+export const LEGACY_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
+
+export interface ConvexAccess {
+  readonly side: Side;
+  /** Base address as this machine reaches it, without a slash at its end. */
+  readonly address: string;
+  /**
+   * The admin key: asked for once, then kept in memory. It reads and replaces everything; never print it.
+   * @throws Error that says which variable, secret or command is missing
+   */
+  adminKey(): Promise<string>;
+  /** Name of the instance: the environment's for nomad, the one that the key names for legacy. */
+  instanceName(): Promise<string>;
+  /** Where its log is read. @default "its log" */
+  readonly log?: string;
+}
+
+/** @throws Error when the lab is not up, or does not publish Convex's port */
+export function convexAccess(connection: Connection, side: Side): ConvexAccess {
+  const asked = once(
+    side === "legacy" ? () => legacyKey(connection) : async () => (await adminKeyStore(connection).read()).key,
+  );
+  return {
+    side,
+    address: convexAddress(connection, side),
+    adminKey: asked,
+    log: side === "nomad" ? `its log (${commandHints(connection.env).log(JOBS.convex)})` : "its log on the legacy host",
+    instanceName: async () =>
+      side === "nomad" ? connection.env.dataPlane.convexInstance : instanceOfAdminKey(await asked())!,
+  };
+}
+
+/** Where a side's Convex is reached from the operator's machine. @throws Error when a lab does not publish it */
+export function convexAddress({ env, urls }: Connection, side: Side): string {
+  const { dataPlane, legacy, nodes, ports } = env;
+  const node = nodes.find(({ name }) => name === dataPlane.node)!;
+  const url = new URL(legacy.convexUrl);
+  const place =
+    side === "legacy"
+      ? {
+          name: LEGACY,
+          address: legacy.host.tailnetAddress,
+          port: Number(url.port || 80),
+          url: legacy.convexUrl.replace(/\/+$/, ""),
+        }
+      : { name: node.name, address: node.tailnetAddress, port: ports.convex };
+  return urls("its Convex", [place])[0];
+}
+
+/** Keeps a first answer, and asks again after a failure. */
+function once(ask: () => Promise<string>): () => Promise<string> {
+  let asked: Promise<string> | undefined;
+  return () => {
+    asked ??= ask().catch((error: unknown) => {
+      asked = undefined;
+      throw error;
+    });
+    return asked;
+  };
+}
+
+async function legacyKey({ env, variables, machine }: Connection): Promise<string> {
+  const given = variables[LEGACY_KEY_VARIABLE]?.trim();
+  if (given) {
+    if (instanceOfAdminKey(given) === undefined)
+      throw new ProblemError(
+        "no-admin-key",
+        { variable: LEGACY_KEY_VARIABLE },
+        `${LEGACY_KEY_VARIABLE} has not the form of an admin key, <instance>|01…; take it from the legacy host, where the image's ./generate_admin_key.sh prints it`,
+      );
+    return given;
+  }
+  const { checkout, commands } = env.legacy;
+  const { convexAdminKey } = commands;
+  if (!convexAdminKey)
+    throw new Error(
+      `${LEGACY_KEY_VARIABLE} is not set, and the environment names no command that prints the key (legacy.commands.convexAdminKey), ` +
+        `so legacy's Convex shows nothing; export the variable, or add the command, ` +
+        `for example: docker compose exec -T backend ./generate_admin_key.sh`,
+    );
+  const lines = await runScript(machine(LEGACY), asLoginUser(checkout, convexAdminKey), {
+    variables: withoutCredentials(variables),
+  });
+  // The real script prints a heading before the key.
+  const key = lines.map((line) => line.trim()).findLast((line) => instanceOfAdminKey(line) !== undefined);
+  if (!key)
+    throw new Error(
+      `"${convexAdminKey}" on the legacy host printed no admin key (<instance>|01…) in ${lines.length} lines; ` +
+        `run it there by hand in ${checkout}, or export ${LEGACY_KEY_VARIABLE}`,
+    );
+  return key;
+}
+
+/** runScript becomes root where it may; a command of the checkout must run as the login user, who owns it. */
+export function asLoginUser(checkout: string, command: string): string {
+  const script = quoted(`cd ${quoted(checkout)} && ${command}`);
+  return `if [ -n "\${SUDO_USER:-}" ]; then exec sudo -n -H -u "$SUDO_USER" sh -c ${script} </dev/null; fi\nexec sh -c ${script} </dev/null\n`;
+}

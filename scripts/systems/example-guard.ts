@@ -1,0 +1,28 @@
+/** Keeps commands away from the worked example's addresses. A command is guarded unless it is exempted here. */
+import type { Command } from "commander";
+import { filledIn } from "../../environments/documentation";
+import { fileOf } from "../../environments/load";
+import type { Environment } from "../../environments/schema";
+import { blockExampleHosts, refuseExampleHost } from "./example-hosts";
+import { commandPath } from "../command/invocation";
+
+/** They never connect to the cluster, except doctor, which lists the example's values instead, and lab, which needs a lab. */
+const WITHOUT_CLUSTER = /^(preview|render|docs|review|images|hcp|doctor|lab)\b/;
+/** Docker connects for them, so the transports' check does not apply. */
+const PUSHING = ["images push", "images mirror"];
+
+const guarded = new WeakSet<Command>();
+
+/** Guards every command below `program`, including those that load their own environment. */
+export function guardCommands(program: Command): Command {
+  return program.hook("preAction", (_, command) => void guarded.add(command));
+}
+
+/** Returns the environment if the command may use it. @throws ProblemError that lists what to fill in */
+export function checkEnvironment(command: Command, env: Environment): Environment {
+  if (!guarded.has(command)) return env;
+  const [name, file] = [commandPath(command), fileOf(env.name)];
+  blockExampleHosts(env, file);
+  if (PUSHING.includes(name)) refuseExampleHost(env.images.registry.host);
+  return WITHOUT_CLUSTER.test(name) ? env : filledIn(env, file);
+}

@@ -1,0 +1,120 @@
+/** A lab's door: through ports that it publishes on this machine, by what its states hold. */
+import { CLUSTER_PORTS } from "../../../contracts/services";
+import { Duration } from "../../../contracts/units";
+import type { Environment, Lab } from "../../../environments/schema";
+import { readCredentials } from "../credentials";
+import type { Variables } from "../../command/io";
+import type { Engine } from "../docker";
+import { NOMAD_TOKENS, type Connection } from "../connection";
+import { findMachine } from "../machines";
+import { VaultClient } from "../vault";
+import { nomadAddresses } from "./clients";
+import { controlServerKey, exportedOperatorToken, labAccess, stackOutputs, withLabHostKeys } from "./credentials";
+import { labMachines, publishedAddress } from "./machines";
+import { labProbeHosts } from "./probe-hosts";
+import { labIdentity } from "./ssh-login";
+
+/** Everything is on this machine: what takes longer is paused or cut off, and the next server is asked. */
+const ANSWER_TIMEOUT = Duration.seconds(6);
+const STATE_TIMEOUT = Duration.seconds(3);
+
+/** @param engine in which the machines run */
+export function connectToLab(
+  given: Environment,
+  lab: Lab,
+  variables: Variables,
+  readFile: (path: string) => string,
+  engine: Engine,
+): Connection {
+  const env = withLabHostKeys(given);
+  const machines = labMachines(env, lab);
+  let controlKey: string | undefined;
+  const isUp = (): boolean => stackOutputs(env, "lab") !== undefined;
+  const identityFile = (): string | undefined => (isUp() ? labIdentity(env, lab) : undefined);
+  return {
+    env,
+    variables,
+    identityFile,
+    credentials() {
+      const own = readCredentials(variables, readFile);
+      if (!isUp()) return own;
+      const { consul, vault } = labAccess(env);
+      return {
+        ...own,
+        consulToken: consul.token,
+        consulCa: consul.caPem,
+        vaultToken: vault.token,
+        vaultCa: vault.caPem,
+        // By few, and once: nothing else of this process goes on meanwhile.
+        get tailscale() {
+          if (!env.tailnet.enabled) return undefined;
+          controlKey ??= controlServerKey();
+          return { apiKey: controlKey };
+        },
+      };
+    },
+    nomad(holder) {
+      const { nomad } = labAccess(env);
+      const { stack, output } = NOMAD_TOKENS[holder];
+      // The rights that an operator has, no more: what they do not suffice for shows in a lab.
+      const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? stackOutputs(env, stack)?.[output]?.value;
+      if (!nomad || typeof token !== "string")
+        throw new Error(`${stack} is not deployed in the lab, whose Nomad this needs; bring it up with: npm run lab`);
+      return {
+        addresses: [...new Set([nomad.address, ...nomadAddresses(machines)])],
+        namespace: env.nomad.namespace,
+        token,
+        transport: { ca: nomad.caPem, answerTimeout: ANSWER_TIMEOUT },
+      };
+    },
+    consul() {
+      const { consul } = labAccess(env);
+      const own = stackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
+      const addresses = machines
+        .filter(({ role }) => role === "consul")
+        .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.consulHttps) ?? [])
+        .map((address) => `https://${address}`);
+      return {
+        addresses: addresses.length > 0 ? addresses : [consul.address],
+        token: typeof own === "string" ? own : consul.token,
+        transport: { ca: consul.caPem, answerTimeout: ANSWER_TIMEOUT },
+      };
+    },
+    vault(_may, transport) {
+      const { address, token, caPem } = labAccess(env).vault;
+      return new VaultClient(address, { ca: caPem, ...transport }, token);
+    },
+    machine: (name) => findMachine(env, name, identityFile()),
+    urls(what, places) {
+      const published = places.flatMap(({ name, port }) => {
+        const machine = machines.find((one) => one.name === name);
+        return (machine && publishedAddress(machine, port)) ?? [];
+      });
+      if (published.length > 0) return published.map((address) => `http://${address}`);
+      throw new Error(
+        `the lab publishes port ${places[0].port} of none of ${places.map(({ name }) => name).join(", ")}, ` +
+          `so ${what} cannot be reached from here; add it to lab.published in environments/lab.ts and run: npm run lab`,
+      );
+    },
+    reach(address) {
+      const [host, port] = address.split(":");
+      const machine = machines.find((one) => one.address === host);
+      // A name, or loopback: no machine's own.
+      if (!machine) return address;
+      const published = publishedAddress(machine, Number(port));
+      if (!published)
+        throw new Error(
+          `the lab does not publish port ${port} of ${machine.name}; add it to lab.published in environments/lab.ts`,
+        );
+      return published;
+    },
+    probeHosts: () => labProbeHosts(env, lab, engine),
+    async workerState({ address, port }) {
+      // An allocation's port is on the lab's own network alone, which this machine has no way into in Docker Desktop.
+      const device = machines.find(({ role }) => role === (lab.tailnet ? "operator" : "device"))!;
+      const url = `http://${address}:${port}/state`;
+      const curl = ["curl", "--silent", "--show-error", "--fail", "--max-time", `${STATE_TIMEOUT.seconds}`, url];
+      return JSON.parse(await engine.text(["exec", device.container, ...curl])) as unknown;
+    },
+  };
+}

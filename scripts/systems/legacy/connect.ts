@@ -1,0 +1,59 @@
+/** The legacy host of an environment. */
+import { withoutCredentials } from "../credentials";
+import type { Connection } from "../connection";
+import { LEGACY } from "../machines";
+import { runScript } from "../ssh";
+import { type SqlDatabase, queryScript } from "./psql";
+import { TIMESCALE_KEY, effectiveValues } from "./variables";
+import type { LegacyHost } from "./types";
+import { legacyHost, type HostCommands } from "./host";
+
+/** Part of the lease program's command line (docs/legacy-lease.md). */
+export const LEASE_PROGRAM = "worker-lease";
+
+export function hostCommands({ legacy, dataMove }: Connection["env"]): HostCommands {
+  const { checkout, pidFiles, commands } = legacy;
+  return {
+    checkout,
+    pidFiles,
+    stop: { worker: commands.stopWorker, api: commands.stopApi },
+    start: { worker: commands.startWorker, api: commands.startApi ?? commands.start },
+    grace: dataMove.stopGrace,
+  };
+}
+
+const scriptsOn = (connection: Connection, signal?: AbortSignal): ((script: string) => Promise<readonly string[]>) => {
+  const machine = connection.machine(LEGACY);
+  const variables = withoutCredentials(connection.variables);
+  return (script) => runScript(machine, script, { variables, signal });
+};
+
+/** @throws Error when nobody knows its host key */
+export const legacyHostOf = (connection: Connection, signal?: AbortSignal): LegacyHost =>
+  legacyHost(hostCommands(connection.env), scriptsOn(connection, signal));
+
+/** The database of TIMESCALE_URL, as the legacy processes have it. */
+export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
+  const { dataMove, legacy } = connection.env;
+  const run = scriptsOn(connection, signal);
+  const host = legacyHostOf(connection, signal);
+  return {
+    address: "the database of TIMESCALE_URL on the legacy host",
+    async query(sql) {
+      const { [TIMESCALE_KEY]: address = "" } = await effectiveValues(host, dataMove, [TIMESCALE_KEY]);
+      return run(queryScript(legacy.checkout, address, sql));
+    },
+  };
+}
+
+/**
+ * Workers on the legacy host that know of no lease, which the lease therefore does not show.
+ * @throws Error when the host cannot be looked at
+ */
+export async function unleasedWorkers(connection: Connection): Promise<readonly string[]> {
+  if (connection.env.legacy.retired) return [];
+  const { running, ours, strangers } = (await legacyHostOf(connection).inspect()).writers.worker;
+  return [...(running && ours ? [running] : []), ...strangers]
+    .filter(({ args }) => !args.includes(LEASE_PROGRAM))
+    .map(({ pid, args }) => `process ${pid} (${args})`);
+}

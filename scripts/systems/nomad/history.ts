@@ -1,0 +1,122 @@
+/** What Nomad still knows of the past: it keeps ended allocations and deployments for three days, and ten events of a node. */
+import { z } from "zod";
+import type { NomadApi } from "./api";
+
+export interface PastEvent {
+  readonly at: number;
+  readonly what: string;
+}
+
+export interface PastAllocation {
+  readonly job: string;
+  readonly node: string;
+  readonly status: string;
+  /** When the servers heard of it last. */
+  readonly changedAt: number;
+  /** Of each task, oldest first. */
+  readonly tasks: readonly {
+    readonly startedAt: number | undefined;
+    readonly finishedAt: number | undefined;
+    readonly events: readonly PastEvent[];
+  }[];
+}
+
+export interface PastDeployment {
+  readonly job: string;
+  readonly version: number;
+  readonly status: string;
+  readonly why: string;
+  readonly at: number;
+}
+
+export interface NomadHistory {
+  readonly nodes: readonly { readonly name: string; readonly events: readonly PastEvent[] }[];
+  /** Of jobs that run until they are stopped. */
+  readonly allocations: readonly PastAllocation[];
+  readonly deployments: readonly PastDeployment[];
+}
+
+/** Nomad's own words for a moment that never was. */
+const time = z
+  .string()
+  .nullish()
+  .transform((text) => (text && !text.startsWith("0001-") ? Date.parse(text) : undefined));
+const nanoseconds = z.number().transform((ns) => Math.floor(ns / 1e6));
+
+const nodesSchema = z.array(z.object({ ID: z.string(), Name: z.string() }));
+const nodeSchema = z.object({
+  Status: z.string(),
+  /** In seconds. */
+  StatusUpdatedAt: z.number(),
+  Events: z.array(z.object({ Message: z.string(), Timestamp: z.string().transform((text) => Date.parse(text)) })),
+});
+const allocationsSchema = z.array(
+  z.object({
+    JobID: z.string(),
+    JobType: z.string(),
+    NodeName: z.string(),
+    ClientStatus: z.string(),
+    ModifyTime: nanoseconds,
+    TaskStates: z
+      .record(
+        z.string(),
+        z.object({
+          StartedAt: time,
+          FinishedAt: time,
+          Events: z.array(z.object({ Type: z.string(), Time: nanoseconds })).nullish(),
+        }),
+      )
+      .nullish(),
+  }),
+);
+const deploymentsSchema = z.array(
+  z.object({
+    JobID: z.string(),
+    JobVersion: z.number(),
+    Status: z.string(),
+    StatusDescription: z.string(),
+    CreateTime: nanoseconds,
+  }),
+);
+
+export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
+  const [nodes, allocations, deployments] = await Promise.all([
+    api.read("/v1/nodes?stale", "Nomad's nodes").then((found) =>
+      Promise.all(
+        nodesSchema.parse(found).map(async ({ ID, Name }) => {
+          const node = nodeSchema.parse(await api.read(`/v1/node/${ID}?stale`, `Nomad's node ${Name}`));
+          const events = node.Events.map(({ Message, Timestamp }) => ({ at: Timestamp, what: Message }));
+          // A machine that has started again is ready without an event that says so.
+          if (node.Status === "ready") events.push({ at: node.StatusUpdatedAt * 1_000, what: "Node reregistered" });
+          return { name: Name, events };
+        }),
+      ),
+    ),
+    api.read("/v1/allocations?stale&task_states=true", "Nomad's allocations"),
+    api.read("/v1/deployments?stale", "Nomad's deployments"),
+  ]);
+  return {
+    nodes,
+    allocations: allocationsSchema
+      .parse(allocations)
+      .filter(({ JobType }) => JobType === "service" || JobType === "system")
+      .map((it) => ({
+        job: it.JobID,
+        node: it.NodeName,
+        status: it.ClientStatus,
+        changedAt: it.ModifyTime,
+        tasks: Object.values(it.TaskStates ?? {}).map(({ StartedAt, FinishedAt, Events }) => ({
+          startedAt: StartedAt,
+          finishedAt: FinishedAt,
+          events: (Events ?? []).map(({ Type, Time }) => ({ at: Time, what: Type })),
+        })),
+      })),
+    deployments: deploymentsSchema.parse(deployments).map((it) => ({
+      job: it.JobID,
+      version: it.JobVersion,
+      status: it.Status,
+      why: it.StatusDescription,
+      at: it.CreateTime,
+    })),
+  };
+}

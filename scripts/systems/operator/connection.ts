@@ -1,0 +1,120 @@
+/** An operator's door: over the tailnet, by credentials in variables. */
+import { CLUSTER_PORTS } from "../../../contracts/services";
+import { Duration } from "../../../contracts/units";
+import { authorityOf } from "../../../environments/files";
+import { outputFolder } from "../../../environments/output";
+import type { Environment } from "../../../environments/schema";
+import { gvfxFor } from "../../command/invocation";
+import { MissingCredential, readCredentials } from "../credentials";
+import type { Variables } from "../../command/io";
+import { NOMAD_TOKENS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
+import { json, request, UnexpectedResponse } from "../http";
+import { findMachine } from "../machines";
+import { operatorProbeHosts } from "./probe-hosts";
+import { VaultClient } from "../vault";
+
+/** A worker answers from memory; one that is cut off must not hold up the rest. */
+const STATE_TIMEOUT = Duration.seconds(3);
+
+export function connectAsOperator(
+  env: Environment,
+  variables: Variables,
+  readFile: (path: string) => string,
+): Connection {
+  const credentials = () => readCredentials(variables, readFile);
+  return {
+    env,
+    variables,
+    credentials,
+    identityFile: () => undefined,
+    nomad: (holder) => ({
+      addresses: nomadAddresses(env),
+      namespace: env.nomad.namespace,
+      token: nomadToken(env, holder, variables),
+      transport: { ca: nomadAuthority(env, variables, readFile) },
+    }),
+    consul: ((who) => {
+      const { consulToken: token, consulCa: ca } = credentials();
+      if (!token && who !== "anybody")
+        throw new MissingCredential(
+          `CONSUL_HTTP_TOKEN is not set; the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) where Consul's certificate is of an own authority`,
+        );
+      return {
+        addresses: consulAddresses(env, variables),
+        token,
+        transport: { ca },
+        caVariable: "CONSUL_CACERT",
+      } as ConsulEndpoint;
+    }) as Connection["consul"],
+    vault(may, transport) {
+      const { vaultToken, vaultCa } = credentials();
+      if (!vaultToken)
+        throw new MissingCredential(
+          `VAULT_TOKEN is not set: export a token that may ${may}, and VAULT_CACERT (PEM file) where Vault's certificate is of an own authority`,
+        );
+      return new VaultClient(env.vault.operatorAddress ?? env.vault.address, { ca: vaultCa, ...transport }, vaultToken);
+    },
+    machine: (name) => findMachine(env, name),
+    urls: (_what, places) => places.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
+    reach: (address) => address,
+    probeHosts: () => operatorProbeHosts(env),
+    async workerState({ address, port }) {
+      const answer = await request(`http://${address}:${port}/state`, {
+        connectTimeout: STATE_TIMEOUT,
+        answerTimeout: STATE_TIMEOUT,
+      });
+      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, "the worker's /state");
+      return json(answer, "the worker's /state");
+    },
+  };
+}
+
+/** The command that prints a stack's output. */
+function output({ name }: Environment, stack: string, of: string): string {
+  return `terraform -chdir=${outputFolder(name)}/stacks/${stack} output -raw ${of}`;
+}
+
+/** The API of each app node: any of them answers for all. */
+function nomadAddresses({ nomad, nodes }: Environment): string[] {
+  const each = nodes.map(({ tailnetAddress }) => `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`);
+  return [...new Set([nomad.address.replace(/\/$/, ""), ...each])];
+}
+
+function nomadToken(env: Environment, holder: NomadRole, variables: Variables): string {
+  const token = variables.NOMAD_TOKEN?.trim();
+  if (token) return token;
+  const { stack, output: name } = NOMAD_TOKENS[holder];
+  throw new MissingCredential(
+    `NOMAD_TOKEN is not set; the ${holder.replace("-", " ")}'s suffices: export NOMAD_TOKEN="$(${output(env, stack, name)})"`,
+  );
+}
+
+/** The environment's own file comes first: it is committed, and says the same to everybody. */
+function nomadAuthority(env: Environment, variables: Variables, readFile: (path: string) => string): string {
+  const file = variables.NOMAD_CACERT?.trim();
+  const authority = authorityOf(env) ?? (file ? readFile(file) : undefined);
+  if (authority) return authority;
+  throw new MissingCredential(
+    `the authority of Nomad's certificates is not known: ` +
+      `write ${env.nomad.authorityFile} by ${gvfxFor(env.name)} authority, ` +
+      `or set NOMAD_CACERT to a file with it (${output(env, "foundation", "nomad-ca")})`,
+  );
+}
+
+/** An operator's own way to Consul, a tunnel say, is the only one then. Consul's programs take it without a scheme too. */
+function consulAddresses({ consul }: Environment, variables: Variables): string[] {
+  const given = variables.CONSUL_HTTP_ADDR?.trim();
+  if (given) {
+    const address = /^https?:\/\//.test(given) ? given : `http://${given}`;
+    if (URL.canParse(address)) return [address];
+    throw new Error(
+      `CONSUL_HTTP_ADDR is "${given}", which is no address, so Consul cannot be asked; correct it, or unset it to use ${consul.address} of the environment`,
+    );
+  }
+  const each = consul.servers.map((server) => {
+    const url = new URL(consul.address);
+    url.hostname = server;
+    return url.origin;
+  });
+  return [...new Set([new URL(consul.address).origin, ...each])];
+}

@@ -1,0 +1,27 @@
+/** Where an operator may look from on the tailnet: the machine that this runs on, and those that one may log in to. */
+import { tailnetMachines } from "../../../constructs/tailnet/parties";
+import { onTailnet } from "../../../constructs/tailnet/policy";
+import type { Environment } from "../../../environments/schema";
+import type { ProbeHost } from "../connection";
+import { LEGACY, findMachine } from "../machines";
+import { run } from "../run";
+import { runScript } from "../ssh";
+
+export function operatorProbeHosts(given: Environment): ProbeHost[] {
+  const env = onTailnet(given);
+  const login = [...env.nodes.map(({ name }) => name), LEGACY];
+  return [
+    {
+      name: "this machine",
+      address: "",
+      known: [env.tailnet.operatorGroup],
+      run: async (script, signal) => (await run("sh", ["-c", script], { signal })).output.split("\n"),
+    },
+    ...tailnetMachines(env)
+      .filter(({ name }) => login.includes(name))
+      .map((party) => ({
+        ...party,
+        run: (script: string, signal: AbortSignal) => runScript(findMachine(env, party.name), script, { signal }),
+      })),
+  ];
+}

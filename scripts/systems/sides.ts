@@ -1,0 +1,23 @@
+/** Services of either side, as they are reached from here. */
+
+import type { Connection } from "./connection";
+import { LEGACY } from "./machines";
+import { WORKER_OWNERS } from "../../contracts/services";
+
+/** Nomad's by the gateway of either app node, legacy's on its host. @throws Error when none can be reached */
+export function resolveSideUrls(
+  { env, urls }: Connection,
+  side: Side,
+  { what, nomad, legacy }: { readonly what: string; readonly nomad: number; readonly legacy: number },
+): string[] {
+  return urls(
+    what,
+    side === "legacy"
+      ? [{ name: LEGACY, address: env.legacy.host.tailnetAddress, port: legacy }]
+      : env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port: nomad })),
+  );
+}
+
+/** Who can run the worker. */
+export type Side = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
+export const SIDES = WORKER_OWNERS.filter((owner): owner is Side => owner !== "nobody");
