@@ -8,6 +8,10 @@ import { expectTranscript } from "../command/transcript";
 import { environment } from "../jobs/worked-example";
 import { NomadDouble } from "../migration/cutover/nomad-double";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
+import { createProgram } from "../../scripts/registry";
+
+// The registry connects the claims to the cutover's ledger.
+createProgram(() => environment);
 
 /** What differs from run to run. */
 const CHANGING = [

@@ -1,4 +1,5 @@
 import { Command } from "commander";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { registerBreak, registerHeal } from "../../../scripts/lab/break/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -10,7 +11,9 @@ describe("the commands", () => {
   const lines: string[] = [];
   const complaints: string[] = [];
   const command = () => {
-    const root = new Command("lab").exitOverride().configureOutput({ writeErr: () => undefined });
+    const root = declareExitCodes(new Command("lab"), { onError: 1 })
+      .exitOverride()
+      .configureOutput({ writeErr: () => undefined });
     const io = {
       write: (text: string) => void lines.push(text),
       breaker: () => breaker(),

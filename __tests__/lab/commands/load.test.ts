@@ -159,7 +159,7 @@ describe("against a server", () => {
   test("the command says what became of the requests", async () => {
     answer = (_request, response) => response.end("{}");
     const written: string[] = [];
-    const command = new Command("lab");
+    const command = declareExitCodes(new Command("lab"), { onError: 1 });
     registerLoad(command, () => loadEnvironment("lab"), { write: (text) => void written.push(text) });
     const args = ["--url", url, "--rate", "50", "--seconds", "0.2", "--post", "30%"];
     await parsed(command, ["load", ...args], (text) => void written.push(text));

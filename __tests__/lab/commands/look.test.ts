@@ -2,6 +2,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
@@ -49,7 +50,7 @@ async function transcript(
   scene?: string,
 ): Promise<void> {
   const [written, complained]: [string[], string[]] = [[], []];
-  const command = new Command("lab");
+  const command = declareExitCodes(new Command("lab"), { onError: 1 });
   register(command, () => env, { write: (text) => void written.push(text) });
   try {
     await parsed(command, [name, ...args], (text) => void complained.push(text));

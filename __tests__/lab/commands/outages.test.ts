@@ -1,4 +1,5 @@
 import { Command } from "commander";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
@@ -163,7 +164,7 @@ describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
   const run = async (lab: OutageSources, ...args: string[]) => {
     const lines: string[] = [];
-    const root = new Command("lab");
+    const root = declareExitCodes(new Command("lab"), { onError: 1 });
     registerOutages(root, () => env, {
       write: (text) => void lines.push(text),
       sources: async (_env, _lab, write) => Object.assign(lab, { write }),

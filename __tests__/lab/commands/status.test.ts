@@ -1,4 +1,5 @@
 import { Command } from "commander";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
@@ -283,7 +284,7 @@ describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
   const run = async (seen: LabSeen, ...args: string[]) => {
     const lines: string[] = [];
-    const root = new Command("lab");
+    const root = declareExitCodes(new Command("lab"), { onError: 1 });
     registerStatus(root, () => env, {
       write: (text) => void lines.push(text),
       collect: async () => labStatus(seen),
