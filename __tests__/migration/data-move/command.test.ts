@@ -138,7 +138,7 @@ test("without a move there is nothing to take up, to undo or to show", async () 
 });
 
 test("machines that are not reached end with 2, and nothing was begun", async () => {
-  Object.assign(world.host, { look: () => Promise.reject(new Error("no route")) });
+  Object.assign(world.host, { inspect: () => Promise.reject(new Error("no route")) });
   await operator.reads("a host that is not reached", "move");
   const unopened = moveCommands(() => environment, {
     variables: {},

@@ -74,7 +74,7 @@ test("a process that comes up on the platform's Convex all the same is seen befo
   const { inspect: look } = host;
   let elsewhere = true;
   Object.assign(host, {
-    look: async () => {
+    inspect: async () => {
       const seen = await look();
       return elsewhere && seen.writers.worker.running
         ? { ...seen, writers: { ...seen.writers, worker: { ...seen.writers.worker, convexUrl: NEW_URL } } }
