@@ -19,18 +19,32 @@ import { expectTranscript } from "../command/transcript";
 import { environment } from "../jobs/worked-example";
 
 const root = join(__dirname, "..", "..");
+const committed = join(root, "deploy", "nomad");
+/** Git ignores the JSON files. */
+const jobFiles = (folder: string) =>
+  readdirSync(folder)
+    .filter((name) => !name.endsWith(".nomad.json"))
+    .sort();
 
-test("deploy/nomad holds every job as it is rendered, and nothing else", async () => {
+test("deploy/nomad holds exactly what --hcl adds, and standard output lists the JSON files either way", async () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
-  const written: string[] = [];
-  const render = renderCommand(() => environment, { write: (text) => void written.push(text) });
+  const render = async (...flags: string[]) => {
+    const written: string[] = [];
+    const write = (text: string) => void written.push(text);
+    await parsed(
+      renderCommand(() => environment, { write, logError: () => undefined }),
+      ["--out", out, ...flags],
+      write,
+    );
+    return { written: written.join("\n"), status: process.exitCode };
+  };
   try {
-    await parsed(render, ["--out", out], (text) => void written.push(text));
-    const said = { written: written.join("\n"), status: process.exitCode };
-    expectTranscript("render", ["--out", out], said, [[out, "‹folder›"]]);
-    const committed = join(root, "deploy", "nomad");
-    expect(readdirSync(committed).sort()).toEqual(readdirSync(out).sort());
-    for (const file of readdirSync(out))
+    const plain = await render();
+    expectTranscript("render", ["--out", out], plain, [[out, "‹folder›"]]);
+    expect(jobFiles(out)).toEqual([]);
+    expect(await render("--hcl")).toEqual(plain);
+    expect(jobFiles(committed)).toEqual(jobFiles(out));
+    for (const file of jobFiles(out))
       expect(readFileSync(join(committed, file), "utf8")).toBe(readFileSync(join(out, file), "utf8"));
   } finally {
     rmSync(out, { recursive: true });
@@ -42,7 +56,7 @@ test("a reader that stops early, as head does, breaks nothing off", () => {
   try {
     const render = `node scripts/gvfx.mjs render --out ${out} | true`;
     expect(spawnSync("sh", ["-c", render], { cwd: root, encoding: "utf8" }).stderr).toBe("");
-    expect(readdirSync(out).sort()).toEqual(readdirSync(join(root, "deploy", "nomad")).sort());
+    expect(readdirSync(out).sort()).toEqual(jobFiles(committed).map((name) => name.replace(/hcl$/, "json")));
   } finally {
     rmSync(out, { recursive: true });
   }

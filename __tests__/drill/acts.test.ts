@@ -1,8 +1,10 @@
 /** What an operator does and what breaks in the drill, to both workers alike, on doubles of Nomad and the engine. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { workerJob } from "../../constructs/jobs/worker";
+import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { plainJob } from "../../scripts/drill/job-variants";
 import { LabActs } from "../../scripts/drill/lab-acts";
@@ -17,12 +19,13 @@ import { labMachines } from "../../scripts/systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/client";
 import { problem } from "../command/problem";
 import { EngineDouble } from "../lab/commands/engine-double";
+import { environment, unpinned } from "../jobs/worked-example";
 
 const env = loadEnvironment("lab");
 const lab = env.lab!;
 const machines = labMachines(env, lab);
 const server1 = machines[0];
-const worker = JSON.parse(readFileSync("deploy/nomad/gvfx-worker.nomad.json", "utf8")) as RegisteredJob;
+const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
 const CONTAINERS = ["worker-aaaaaaaa-1", "worker-bbbbbbbb-2"];
 const INIT = "  90 /sbin/docker-init -- bun";
 

@@ -1,15 +1,17 @@
 /** What must be so before a case begins, made so on a double of the lab. */
-import { readFileSync } from "node:fs";
 import { Duration } from "../../contracts/units";
+import { workerJob } from "../../constructs/jobs/worker";
+import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { arrange, type Stage } from "../../scripts/drill/arrange";
 import { hasMovableClock, plainJob } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
 import type { Running } from "../../scripts/drill/scene";
 import type { NomadAllocation } from "../../scripts/systems/nomad/client";
+import { environment, unpinned } from "../jobs/worked-example";
 
 const env = loadEnvironment("lab");
-const worker = JSON.parse(readFileSync("deploy/nomad/gvfx-worker.nomad.json", "utf8")) as RegisteredJob;
+const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
 
 /** Time passes only during a wait; each request takes effect at once. */
 class StageDouble implements Stage {

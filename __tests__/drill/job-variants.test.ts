@@ -1,5 +1,6 @@
 /** The jobs of a drill, made of the worker's own as it is deployed. */
-import { readFileSync } from "node:fs";
+import { workerJob } from "../../constructs/jobs/worker";
+import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { breaches } from "../../lab/doubles/backend/settings";
 import {
@@ -14,9 +15,10 @@ import {
   withVersion,
 } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
+import { environment, unpinned } from "../jobs/worked-example";
 
 const env = loadEnvironment("lab");
-const worker = JSON.parse(readFileSync("deploy/nomad/gvfx-worker.nomad.json", "utf8")) as RegisteredJob;
+const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
 const plain = plainJob(worker, env, "server-2");
 const [group] = plain.TaskGroups;
 const [task] = group.Tasks;

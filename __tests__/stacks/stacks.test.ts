@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,18 +16,6 @@ import { environment, everything, pinned } from "../jobs/worked-example";
 import { jobsOf, synthesizeStacks } from "./synthesized";
 
 const stacks = synthesizeStacks(environment);
-
-/** Jobs as what they are, and programs by their hashes: the texts are runtime/'s. */
-function readable(key: string, value: unknown): unknown {
-  if (key === "jobspec") return JSON.parse(String(value), readable);
-  const { DestPath, EmbeddedTmpl } = (value ?? {}) as { readonly DestPath?: string; readonly EmbeddedTmpl?: string };
-  if (!DestPath?.endsWith(".mjs") && !DestPath?.startsWith("local/screen/")) return value;
-  return { ...(value as object), EmbeddedTmpl: `sha256 ${createHash("sha256").update(EmbeddedTmpl!).digest("hex")}` };
-}
-
-test.each(STACK_IDS)("%s in production", (id) => {
-  expect(JSON.parse(JSON.stringify(stacks[id]), readable)).toMatchSnapshot();
-});
 
 test("every group of every job carries node.class != witness", () => {
   const all = synthesizeStacks(everything);

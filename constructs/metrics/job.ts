@@ -144,19 +144,23 @@ function asItIs(name: string, text: string): TemplateSpec {
   return { data: `${text.replaceAll("{{", '{{ "{{" }}')}\n`, destination: `local/${name}` };
 }
 
-/** The page, and the library that draws for it. */
-function screenFiles(): Readonly<Record<string, string>> {
+/** Paths of the dashboard's page and chart library, by their names on the node. */
+export function screenSources(): Readonly<Record<string, string>> {
   const own = join(SOURCES, "runtime/screen");
   const library = join(require.resolve("uplot"), "..");
-  const license = readFileSync(join(library, "../LICENSE"), "utf8").trim();
-  const files = [
+  return Object.fromEntries([
     ...readdirSync(own)
       .filter((name) => name !== "tsconfig.json")
       .sort()
       .map((name) => [name, join(own, name)]),
     ...["uPlot.iife.min.js", "uPlot.min.css"].map((name) => [name, join(library, name)]),
-  ];
-  const texts = files.map(([name, path]) => [`screen/${name}`, readFileSync(path, "utf8").trimEnd()]);
-  // Its license asks for its text beside every copy.
-  return { ...Object.fromEntries(texts), "screen/LICENSE.uPlot": license };
+    // Its license asks for its text beside every copy.
+    ["LICENSE.uPlot", join(library, "../LICENSE")],
+  ]);
+}
+
+function screenFiles(): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(screenSources()).map(([name, path]) => [`screen/${name}`, readFileSync(path, "utf8").trim()]),
+  );
 }

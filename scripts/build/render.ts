@@ -1,39 +1,52 @@
-/** `gvfx render`: each job as a file that `nomad job validate -json` and `nomad job run -json` take. */
+/** `gvfx render`: writes each job as JSON for `nomad job run -json`, and as HCL for review. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { jobsOf } from "../../contracts/services";
-import { renderJobJson } from "../../constructs/nomad/render";
+import type { ApiJob } from "../../constructs/nomad/api";
+import { renderJob, stableJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
 import { imageLock } from "../../environments/files";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
+import { collectFileReferences } from "./hcl/file-references";
+import { renderJobHcl } from "./hcl/job";
 
-/** File name and text of each job. */
-export function renderedJobs(environment: Environment): { readonly file: string; readonly text: string }[] {
+function renderJobs(environment: Environment): ApiJob[] {
   const lock = imageLock(environment);
   const deployed = jobsOf(environment);
   return Object.values(JOB_BUILDERS)
     .map((build) => build(environment, lock))
     .filter(({ id }) => deployed.includes(id))
-    .map((job) => ({ file: `${job.id}.nomad.json`, text: `${renderJobJson(job, 2)}\n` }));
+    .map(renderJob);
 }
 
 export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
   return declareExitCodes(new Command("render"), { onError: EXIT.failed })
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
     .option("--out <folder>", "folder to write to", "deploy/nomad")
+    .option("--hcl", "also write <job>.nomad.hcl")
     .action(
       createActionFactory(
         environment,
         io,
-      )(({ env, write }, { out }: { readonly out: string }) => {
+      )(({ env, write, say }, { out, hcl }: { readonly out: string; readonly hcl?: boolean }) => {
         mkdirSync(out, { recursive: true });
-        for (const { file, text } of renderedJobs(env)) {
-          writeFileSync(join(out, file), text);
-          write(join(out, file));
+        const jobs = renderJobs(env);
+        for (const job of jobs) {
+          const file = join(out, `${job.ID}.nomad.json`);
+          writeFileSync(file, `${stableJson(job, 2)}\n`);
+          write(file);
+        }
+        if (!hcl) return;
+        const references = collectFileReferences(out);
+        for (const job of jobs) {
+          const file = join(out, `${job.ID}.nomad.hcl`);
+          writeFileSync(file, renderJobHcl(job, references));
+          // Not on standard output: scripts pass those paths to `nomad job run -json`.
+          say(file);
         }
       }),
     );

@@ -7,6 +7,7 @@ import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
+import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 const sources = Object.fromEntries(
@@ -27,6 +28,8 @@ export async function buildContext(name) {
   mkdirSync(context, { recursive: true });
   cpSync(join(source, "Dockerfile"), join(context, "Dockerfile"));
   if (existsSync(join(source, "files"))) cpSync(join(source, "files"), context, { recursive: true });
+  // Its bundle.json names this generated file.
+  if (name === "legacy") bundleFile(root, "worker-lease");
   const bundles = join(source, "bundle.json");
   for (const [target, entry] of existsSync(bundles) ? Object.entries(JSON.parse(readFileSync(bundles, "utf8"))) : []) {
     await build({

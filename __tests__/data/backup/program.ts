@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
+import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import type { RunFolder } from "./run-folder";
 
 export interface Version {
@@ -95,7 +96,7 @@ export async function runStep(
 ): Promise<{ status: number | null; output: string }> {
   const file = join(folder.root, "settings.json");
   writeFileSync(file, JSON.stringify(settings));
-  const child = spawn(process.execPath, [join(ROOT, "runtime/backup.mjs"), step, file], {
+  const child = spawn(process.execPath, [bundleFile(ROOT, "backup"), step, file], {
     env: {
       NOMAD_ALLOC_DIR: join(folder.root, "alloc"),
       NOMAD_ALLOC_ID: "b4d6",

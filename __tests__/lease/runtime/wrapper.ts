@@ -3,10 +3,11 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import type { Endpoint } from "./consul-double";
 import { settingsWith, type LeaseSettings, type Timing } from "./program";
 
-export const BUNDLE = join(__dirname, "..", "..", "..", "runtime", "worker-lease.mjs");
+export const BUNDLE = bundleFile(join(__dirname, "..", "..", ".."), "worker-lease");
 /** How much faster than production time runs, in the wrapper and in the double of Consul. */
 export const SPEED = 4;
 /** Production's times, that much shorter: the session ends 5 s after its last renewal, its lock-delay is 3 s. TTL and lock-delay are written as they are, and the double divides them. */

@@ -1,0 +1,136 @@
+/** The real Nomad parses each HCL job file to the job that Terraform submits. `job run -output` contacts no server. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { ApiJob } from "../../constructs/nomad/api";
+import { loadEnvironment } from "../../environments/load";
+import { collectFileReferences } from "../../scripts/build/hcl/file-references";
+import { renderJobHcl } from "../../scripts/build/hcl/job";
+import { STACK_IDS } from "../../synth";
+import { environment, everything } from "../jobs/worked-example";
+import fc from "../properties";
+import { jobsOf, synthesizeStacks } from "../stacks/synthesized";
+import { describeUnless } from "../systems/terraform/terraform";
+
+const folder = mkdtempSync(join(tmpdir(), "gvfx-hcl-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+const files = collectFileReferences(folder);
+
+const submitted = Object.entries({ example: environment, everything, lab: loadEnvironment("lab") }).flatMap(
+  ([name, env]) => {
+    const stacks = synthesizeStacks(env);
+    return STACK_IDS.flatMap((id) => jobsOf(stacks[id])).map((job) => ({ name: `${name} ${job.ID}`, job }));
+  },
+);
+const worker = submitted.find(({ name }) => name === "example gvfx-worker")!.job;
+const [group] = worker.TaskGroups;
+const [task] = group.Tasks;
+const withTask = (fields: object): ApiJob => ({
+  ...worker,
+  TaskGroups: [{ ...group, Tasks: [{ ...task, ...fields }] }],
+});
+
+function nomad(args: string[], input: string): string {
+  const env = { PATH: process.env.PATH, NOMAD_ADDR: `unix://${folder}/no-server.sock` };
+  return execFileSync("nomad", [...args, "-"], { input, env, encoding: "utf8", maxBuffer: 2 ** 26 });
+}
+
+/** Nomad's HCL parser fills in two defaults that its server adds to a JSON job. An empty list equals none. */
+function applyDefaults(key: string, value: unknown): unknown {
+  if (key === "Splay") return value ?? 5e9;
+  if (key === "Scaling" && value) return { ...value, Type: (value as { Type: string }).Type || "horizontal" };
+  return Array.isArray(value) && value.length === 0 ? null : value;
+}
+
+const parse = (text: string, ...flags: string[]): unknown =>
+  JSON.parse(nomad(["job", "run", "-output", ...flags], text), applyDefaults);
+
+function expectSameJob(job: ApiJob, hcl = renderJobHcl(job, files)): void {
+  expect(parse(hcl)).toEqual(parse(JSON.stringify(job), "-json"));
+  expect(nomad(["fmt"], hcl)).toBe(hcl);
+}
+
+/** A job with each text in every kind of position. */
+function withTexts(texts: readonly string[]): ApiJob {
+  const job = withTask({
+    Config: { ...task.Config, args: texts },
+    Env: Object.fromEntries(texts.map((text, i) => [`V${i}`, text])),
+    Templates: texts
+      .flatMap((text) => [text, `${text}\n`, `a\n${text}\n`])
+      .map((EmbeddedTmpl) => ({ ...task.Templates![0], EmbeddedTmpl })),
+  });
+  return { ...job, Meta: { for: "a keyword", 'a.b "${c}"': "no identifier", rationale: texts.join("") } };
+}
+
+const HOSTILE = [
+  ...["", "$", "%", "{", "}", "~", "${", "%{", "$${a}", "%%{a}", "${node.class}", '${file("a")}', "%{ if true }", "$&"],
+  ...['"', "\\", "\\n", "\\u0041", "#", "/*", "EOT", "EOT_", "<<EOT", "{{ a }}"],
+  ...[
+    " ",
+    "  a",
+    "\t",
+    "\n",
+    "\n\n",
+    "\r",
+    "\r\n",
+    "\0",
+    "\u0085",
+    "\u00a0",
+    "\u2028",
+    "\ufeff",
+    "\u20dd",
+    "é",
+    "金",
+    "🏽",
+  ],
+];
+
+describeUnless(
+  spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad is not on PATH",
+  "Nomad parses",
+  () => {
+    test.each(submitted)("$name", ({ job }) => expectSameJob(job));
+
+    test("hostile strings, alone and in pairs", () => {
+      for (const first of HOSTILE) expectSameJob(withTexts(HOSTILE.map((second) => first + second)));
+    });
+
+    test("random sequences of hostile strings", () => {
+      const text = fc.string({ unit: fc.constantFrom(...HOSTILE) });
+      fc.assert(
+        fc.property(fc.array(text, { minLength: 100 }), (texts) => expectSameJob(withTexts(texts))),
+        { numRuns: 5, endOnFailure: true },
+      );
+    });
+
+    test.each([
+      ["a constraint", '"!="', '"="'],
+      ["a duration", /(kill_timeout += ")/, "$11"],
+      ["a program", "runtime/worker-lease.mjs", "runtime/backup.mjs"],
+      ["a heredoc", "<<-EOT\n", "<<-EOT\n\n"],
+      ["a default", "template {", 'template {\nsplay = "1s"'],
+    ])("planted: a difference in %s fails", (_name, from, to) => {
+      expect(() => expectSameJob(worker, renderJobHcl(worker, files).replace(from, to))).toThrow(/toEqual/);
+    });
+  },
+);
+
+test("no program or asset is inlined, except the health check that the Binance construct generates", () => {
+  const programs = submitted
+    .flatMap(({ job }) => job.TaskGroups.flatMap(({ Tasks }) => Tasks).flatMap(({ Templates }) => Templates ?? []))
+    .filter(({ DestPath }) => /\.(m?js|css|html)$|LICENSE/.test(DestPath));
+  expect(programs).not.toEqual([]);
+  expect(programs.filter(({ EmbeddedTmpl }) => !files.has(EmbeddedTmpl)).map(({ DestPath }) => DestPath)).toEqual([
+    "local/health.mjs",
+  ]);
+});
+
+test.each([
+  [{ Leader: true }, "gvfx-worker.TaskGroups.Tasks.Leader has no HCL form"],
+  [{ Consul: { Cluster: "a" } }, "Consul.Cluster has no HCL form"],
+  [{ Config: { logging: { type: "a" } } }, "has no HCL form"],
+  [{ User: "e\u0301" }, "NFC"],
+])("%j is an error, not dropped or changed", (fields, message) => {
+  expect(() => renderJobHcl(withTask(fields))).toThrow(message);
+});

@@ -1,0 +1,89 @@
+/** The runtime bundles are built on demand and are never stale. Each test edits a copy, laid out as an installed package. */
+import { execFile } from "node:child_process";
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { programText } from "../../constructs/jobs/program";
+import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
+import { SOURCES } from "../../environments/place";
+
+const BUILDER = "constructs/jobs/runtime-bundle.cjs";
+let folder: string;
+const inPackage = (path: string) => join(folder, "node_modules/platform", path);
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "gvfx-runtime-bundle-"));
+  for (const path of [
+    BUILDER,
+    "environments/compile.cjs",
+    "runtime/backup",
+    "runtime/guardian",
+    "runtime/worker-lease",
+  ])
+    cpSync(join(SOURCES, path), inPackage(path), { recursive: true });
+  cpSync(join(SOURCES, "node_modules/aws4fetch"), inPackage("../aws4fetch"), { recursive: true });
+  symlinkSync(join(SOURCES, "node_modules/esbuild"), inPackage("../esbuild"));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+/** Loads a bundle in a new process. `built`: whether that process loaded esbuild. */
+async function load(name = "backup"): Promise<{ text: string; file?: string; built: boolean }> {
+  const script = `
+    const bundle = require("./${BUILDER}").loadBundle(process.cwd(), "${name}");
+    console.log(JSON.stringify({ ...bundle, built: require.resolve("esbuild") in require.cache }));`;
+  return JSON.parse((await promisify(execFile)(process.execPath, ["-e", script], { cwd: inPackage(".") })).stdout);
+}
+
+test.each(["worker-lease", "backup"])("%s is built once, as in a checkout, and imports only Node", async (name) => {
+  const text = programText(`${name}.mjs`);
+  expect(await load(name)).toMatchObject({ text, built: true });
+  expect(await load(name)).toMatchObject({ text, built: false });
+  expect(readFileSync(inPackage(`runtime/${name}.mjs`), "utf8")).toBe(text);
+  expect(text).not.toMatch(/^import .* from "(?!node:)/m);
+});
+
+test.each([
+  ["runtime/backup/run.mjs", true],
+  ["runtime/guardian/http.mjs", true],
+  ["../aws4fetch/dist/aws4fetch.esm.mjs", true],
+  [BUILDER, false],
+  ["runtime/backup.mjs", false],
+  ["dist/runtime/backup.json", false],
+])("an edit of %s causes a rebuild", async (path, delivered) => {
+  await load();
+  appendFileSync(inPackage(path), "globalThis.planted = true;\n");
+  const { text, built } = await load();
+  expect({ built, delivered: text.includes("globalThis.planted") }).toEqual({ built: true, delivered });
+  expect(readFileSync(inPackage("runtime/backup.mjs"), "utf8")).toBe(text);
+});
+
+test("a missing module is an error, although an older bundle exists", async () => {
+  await load();
+  rmSync(inPackage("runtime/backup/run.mjs"));
+  await expect(load()).rejects.toThrow('Could not resolve "./run.mjs"');
+});
+
+test("concurrent first runs agree and leave a valid cache", async () => {
+  for (const { text } of await Promise.all([load(), load(), load()])) expect(text).toBe(programText("backup.mjs"));
+  expect(await load()).toMatchObject({ built: false });
+});
+
+test("a bundle that cannot be saved is built in memory", async () => {
+  // Unlike file modes, these stop root too.
+  mkdirSync(inPackage("runtime/backup.mjs"));
+  writeFileSync(inPackage("dist"), "");
+  expect(await load()).toEqual({ text: programText("backup.mjs"), built: true });
+  expect(() => bundleFile(inPackage("."), "backup")).toThrow("cannot write runtime/backup.mjs");
+  expect(readdirSync(inPackage("runtime")).sort()).toEqual(["backup", "backup.mjs", "guardian", "worker-lease"]);
+});

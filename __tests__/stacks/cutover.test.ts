@@ -1,0 +1,3 @@
+import { testStackSnapshot } from "./snapshot";
+
+testStackSnapshot("cutover");

@@ -1,0 +1,37 @@
+/** The programs and assets that job files read with file(). */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { programModules } from "../../../constructs/jobs/program";
+import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
+import { screenSources } from "../../../constructs/metrics/job";
+import { SOURCES } from "../../../environments/place";
+import type { FileReferences } from "./job";
+import { quote } from "./syntax";
+
+/** Nomad resolves a path from its working directory, not from the job file. */
+const fileCall = (path: string): string => `file(${quote(relative(process.cwd(), path))})`;
+
+/** @param out receives the bundles if the platform's own folder is read-only */
+export function collectFileReferences(out: string): FileReferences {
+  const references = new Map(Object.values(screenSources()).map(referenceAsset));
+  for (const [name, text] of Object.entries(programModules("guardian")))
+    references.set(text, fileCall(join(SOURCES, "runtime/guardian", name)));
+  for (const name of Object.keys(BUNDLES) as BundleName[]) {
+    const { text, file } = loadBundle(SOURCES, name);
+    const path = file ?? join(out, `${name}.mjs`);
+    if (!file) writeFileSync(path, text);
+    references.set(text, fileCall(path));
+  }
+  return references;
+}
+
+/** The metrics job escapes template delimiters in an asset, and ends it with one newline. */
+function referenceAsset(path: string): [text: string, expression: string] {
+  const source = readFileSync(path, "utf8");
+  const trimmed = `${source.trim()}\n`;
+  const escaped = '{{ "{{" }}';
+  let expression = fileCall(path);
+  if (trimmed !== source) expression = `format("%s\\n", trimspace(${expression}))`;
+  if (source.includes("{{")) expression = `replace(${expression}, "{{", ${quote(escaped)})`;
+  return [trimmed.replaceAll("{{", escaped), expression];
+}

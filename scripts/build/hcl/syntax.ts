@@ -1,0 +1,89 @@
+/** Writes HCL in the layout of `nomad fmt`. */
+
+/** An attribute, or the lines of a block. */
+export type Item = { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
+
+const WIDTH = 100;
+const INDENT = "  ";
+const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\" };
+
+/** HCL does not strip indentation from the blank lines of a heredoc, so blank lines get none. */
+const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
+
+/** Single-line attributes come first, aligned. Every other item is a paragraph of its own. */
+function formatBody(items: readonly Item[]): string[] {
+  const attributes = items.filter((item) => "name" in item);
+  const short = attributes.filter(({ expression }) => !expression.includes("\n"));
+  const long = attributes.filter((attribute) => !short.includes(attribute));
+  const width = Math.max(...short.map(({ name }) => name.length));
+  const paragraphs = [
+    short.map(({ name, expression }) => `${name.padEnd(width)} = ${expression}`),
+    ...long.map(({ name, expression }) => `${name} = ${expression}`.split("\n")),
+    ...items.filter((item) => "lines" in item).map(({ lines }) => lines),
+  ];
+  return paragraphs
+    .filter((lines) => lines.length > 0)
+    .flatMap((lines) => ["", ...lines.map(indent)])
+    .slice(1);
+}
+
+export function formatBlock(header: string, items: readonly Item[]): string[] {
+  return items.length === 0 ? [`${header} {}`] : [`${header} {`, ...formatBody(items), "}"];
+}
+
+/** A block of sorted, free-form keys, or an object if a key needs quotes, which a block does not allow. */
+export function formatMap(name: string, map: object): Item {
+  const items = Object.entries(map)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, value]) => ({ name, expression: formatValue(value) }));
+  if (items.every((item) => /^[A-Za-z_][\w-]*$/.test(item.name))) return { lines: formatBlock(name, items) };
+  const quoted = items.map((item) => ({ ...item, name: quote(item.name) }));
+  return { lines: formatBlock(`${name} =`, quoted) };
+}
+
+export function formatValue(value: unknown): string {
+  if (typeof value === "string") return quote(value);
+  if (typeof value === "number" || typeof value === "boolean") return String(value);
+  if (!Array.isArray(value))
+    throw new Error(
+      `${JSON.stringify(value)} has no HCL form\nOnly scalars and lists do.\nFix: extend scripts/build/hcl/syntax.ts`,
+    );
+  const elements = value.map(formatValue);
+  const line = `[${elements.join(", ")}]`;
+  return line.length <= WIDTH ? line : ["[", ...elements.map((element) => indent(`${element},`)), "]"].join("\n");
+}
+
+export function quote(text: string): string {
+  const escaped = escapeInterpolation(text).replace(
+    /["\\\p{Cc}\u2028\u2029\ufeff]/gu,
+    (character) => ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  return `"${escaped}"`;
+}
+
+/** A heredoc if that preserves the text, otherwise a quoted string. */
+export function formatText(text: string): string {
+  const lines = escapeInterpolation(text).split("\n");
+  const endsWithNewline = lines.pop() === "";
+  // HCL strips the indentation that all lines share, and with it a combining character that follows.
+  const keepsIndentation = lines.some((line) => /^\S/.test(line)) && !/^[\p{M}\p{Emoji_Modifier}]/mu.test(text);
+  const isPrintable = !/(?![ \t\n])[\p{C}\p{Z}]/u.test(text);
+  if (!endsWithNewline || !keepsIndentation || !isPrintable) return quote(text);
+  let marker = "EOT";
+  while (text.includes(marker)) marker += "_";
+  return [`<<-${marker}`, ...lines.map(indent), marker].join("\n");
+}
+
+export function formatComment(text: string): string[] {
+  const lines = text.replace(/[\s\p{C}]+/gu, " ").match(new RegExp(`\\S.{0,${WIDTH}}(?= |$)|\\S+`, "g")) ?? [];
+  return lines.map((line) => `# ${line.trimEnd()}`);
+}
+
+function escapeInterpolation(text: string): string {
+  const changed = text.split("\n").find((line) => line !== line.normalize("NFC"));
+  if (changed !== undefined)
+    throw new Error(
+      `${JSON.stringify(changed)} is not in Unicode form NFC\nHCL normalizes strings, so the job would differ.\nFix: use precomposed characters`,
+    );
+  return text.replace(/([$%])\{/g, "$1$1{");
+}
