@@ -3,7 +3,7 @@
  * the newest run's outcome is written. The job writes it (constructs/jobs/backup.ts,
  * runtime/backup), the restore and the guardian read it.
  */
-import { z } from "zod";
+import * as z from "zod";
 
 /** Folder of the restic repository on the volume gvfx-backup, and where the job mounts that volume. On the node it is `<volumesRoot>/gvfx-backup/restic`. */
 export const BACKUP_MOUNT = "/backups";

@@ -2,7 +2,7 @@
  * Which generation of each key of the cluster is in use. A key that several machines share is replaced
  * in three deploys: the next generation is accepted beside the one that is used, then used, then alone.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { ProblemError } from "./problem";
 
 /** Keys of foundation that every node has, and that are replaced while both generations are accepted. */

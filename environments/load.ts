@@ -107,7 +107,7 @@ function fromFile(path: string): Environment {
 function mustShareNothing(own: Holder, names: readonly string[]): void {
   // In a folder of one's own, the environments of the package are examples. One with errors has nothing: it is refused itself.
   const others = (IN_CHECKOUT ? names : []).flatMap((name) => {
-    const { data } = environmentSchema.safeParse(ENVIRONMENTS[name]);
+    const { data } = environmentSchema.safeParse(ENVIRONMENTS[name], { jitless: true });
     return data ? [holder(name, data)] : [];
   });
   const findings = sharedFindings(own, [...others, ...usedBefore().filter(({ label }) => label !== own.label)]);

@@ -1,5 +1,5 @@
 /** From what an environment file says to a typed environment, or to all of its errors at once. */
-import { z } from "zod";
+import * as z from "zod";
 import { environmentSchema, type Environment } from "./schema";
 import { crossFindings, type Finding } from "./schema/cross-checks";
 
@@ -27,7 +27,8 @@ export class EnvironmentError extends Error {
  * @throws EnvironmentError with every error found
  */
 export function parseEnvironment(name: string, input: unknown): Environment {
-  const result = environmentSchema.safeParse(input);
+  // Compiling a parser for each object costs more than it saves in so few parses.
+  const result = environmentSchema.safeParse(input, { jitless: true });
   const structural = result.success ? [] : result.error.issues.flatMap((issue) => findingsOf(issue, input));
   const unsound = new Set<string>();
   const sections = result.success ? result.data : soundSections(input, unsound);

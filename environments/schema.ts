@@ -1,5 +1,5 @@
 /** Every decision that an operator makes, as one validated value. */
-import { z } from "zod";
+import * as z from "zod";
 import {
   appNodeSchema,
   consulSchema,

@@ -27,7 +27,6 @@ const SOURCES = [
   "contracts",
   "environments",
   "runtime",
-  "scripts",
   "stacks",
   "images.lock.json",
   "tsconfig.json",
@@ -35,19 +34,22 @@ const SOURCES = [
   "package-lock.json",
 ];
 
-/** Paths of every source file, below the root. */
-function sourceFiles() {
+/** Synth imports only the lowest layers of scripts/, so it need not check the hundreds of files above them. */
+const SYNTH_SCRIPTS = ["scripts/bundle.cjs", "scripts/command", "scripts/systems"];
+
+/** Paths of an entry's source files, below the root. */
+function sourceFiles(entry) {
   const files = [];
   const walk = (path) => {
-    for (const entry of readdirSync(`${root}/${path}`, { withFileTypes: true }).sort((a, b) =>
+    for (const item of readdirSync(`${root}/${path}`, { withFileTypes: true }).sort((a, b) =>
       a.name < b.name ? -1 : 1,
     )) {
-      const child = `${path}/${entry.name}`;
-      if (entry.isDirectory()) walk(child);
-      else if (/\.(ts|mjs|cjs|json|sh|css|html)$/.test(entry.name)) files.push(child);
+      const child = `${path}/${item.name}`;
+      if (item.isDirectory()) walk(child);
+      else if (/\.(ts|mjs|cjs|json|sh|css|html)$/.test(item.name)) files.push(child);
     }
   };
-  for (const source of SOURCES) {
+  for (const source of [...SOURCES, ...(entry === "main.ts" ? SYNTH_SCRIPTS : ["scripts"])]) {
     if (!existsSync(join(root, source))) continue;
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);
@@ -91,6 +93,7 @@ const build = (entry, sourcemap) =>
     minifySyntax: true,
     minifyWhitespace: true,
     sourcemap,
+    alias: { archiver: "./scripts/build/lazy-archiver.cjs" },
     external: ["esbuild", "playwright-core", "cdktf-cli", "@babel/parser"],
   });
 
@@ -103,7 +106,7 @@ const build = (entry, sourcemap) =>
 function freshBundle(entry) {
   const file = join(FOLDER, `${nameOf(entry)}.cjs`);
   const recordFile = join(FOLDER, `${nameOf(entry)}.json`);
-  const files = sourceFiles();
+  const files = sourceFiles(entry);
   // Before anything is read: what is written meanwhile is seen the next time.
   const sourceStamps = stampsHash(files);
   const written = (record) => keep(recordFile, JSON.stringify({ ...record, sourceStamps }));
@@ -120,11 +123,11 @@ function freshBundle(entry) {
   }
   const sources = sourcesHash(files);
   const { metafile, outputFiles } = build(entry);
-  // As a package, the platform lies beside those that it needs.
+  // Every input that is not among the sources is tracked by its stamp.
   const packageFiles = Object.keys(metafile.inputs)
-    .filter((path) => /^(\.\.|node_modules)\//.test(path))
+    .filter((path) => !files.includes(path))
     .sort();
-  const text = outputFiles[0].contents;
+  const text = Buffer.from(outputFiles[0].contents);
   const hash = sha256(text);
   keep(file, text);
   written({ sources, packageFiles, packages: stampsHash(packageFiles), bundle: hash });
@@ -168,7 +171,7 @@ function run(entry) {
     process.env.GVFX_BUNDLE = `${hash} ${sources}`;
     const cacheFile = file.replace(/\.cjs$/, `.${hash.slice(0, 16)}.cache`);
     const cachedData = existsSync(cacheFile) ? readFileSync(cacheFile) : undefined;
-    const script = wrapped(Buffer.from(text).toString("utf8"), file, cachedData);
+    const script = wrapped(text.toString("utf8"), file, cachedData);
     evaluated(script, file, () => build(entry, "external").outputFiles.find(({ path }) => path.endsWith(".map")).text);
     if (cachedData === undefined || script.cachedDataRejected)
       process.once("exit", () => keepCache(cacheFile, script.createCachedData()));

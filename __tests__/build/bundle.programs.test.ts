@@ -90,7 +90,11 @@ test("an unchanged tree is not bundled again, and one code cache is kept", () =>
   const inode = () => readdirSync(join(copy, "dist", "bundle")).sort();
   synth();
   const files = inode();
+  const writtenAt = () => files.map((file) => statSync(join(copy, "dist", "bundle", file)).mtimeMs);
+  const before = writtenAt();
   expect(synth().status).toBe(0);
+  // A code cache that V8 rejects is written again.
+  expect(writtenAt()).toEqual(before);
   expect(inode()).toEqual(files);
   expect(files.filter((file) => /^main\..*\.cache$/.test(file))).toHaveLength(1);
 });
@@ -129,6 +133,14 @@ test("a program of runtime/, which no bundle holds, makes the sources others all
   expect(before).toMatch(/^[0-9a-f]{64}\n$/);
   appendFileSync(join(copy, "runtime", "guardian", "verdict.mjs"), "\n// A comment.\n");
   expect(sources()).not.toBe(before);
+});
+
+test.each(["scripts/command/json.ts", "scripts/build/lazy-archiver.cjs"])("an edit of %s reaches synth", (path) => {
+  const source = readFileSync(join(copy, path), "utf8");
+  appendFileSync(join(copy, path), 'console.log("edited");');
+  expect(synth().stdout).toBe("edited\n");
+  writeFileSync(join(copy, path), source);
+  expect(synth().stdout).toBe("");
 });
 
 test("a wrong environment prints its errors, exits 1 and synthesizes nothing", () => {

@@ -8,7 +8,7 @@ import { unescapeTemplates } from "../nomad/job";
 import { protectedResource } from "./protected";
 import { isBatch, type ReadJob } from "./rule";
 import { jobViolations } from "./rules";
-import { SECRET_PATTERNS } from "./secrets";
+import { detectSecrets } from "./secrets";
 
 export interface GuardrailsProps {
   /** Resources that hold data or must stay single need prevent_destroy. */
@@ -156,8 +156,8 @@ function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
 
 /** Finds what looks like a secret in a synthesized stack. It searches the written text, so no construct can hide one. */
 export function secretsInSynthesized(stackId: string, text: string): string[] {
-  return SECRET_PATTERNS.filter(([, pattern]) => pattern.test(text)).map(
-    ([what]) =>
+  return detectSecrets(text).map(
+    (what) =>
       `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would be committed to plans and logs; read it from Vault at run time`,
   );
 }

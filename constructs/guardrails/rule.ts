@@ -50,13 +50,21 @@ export function tasks(job: ReadJob, check: (task: ReadTask) => Messages): string
 
 /** Every text below a value, the names of its fields too. */
 export function texts(value: unknown): string[] {
-  if (typeof value === "string") return [value];
-  if (typeof value !== "object" || value === null) return [];
-  if (Array.isArray(value)) return value.flatMap(texts);
-  return Object.entries(value).flatMap(([key, below]) => [key, ...texts(below)]);
+  const found: string[] = [];
+  const visit = (part: unknown): void => {
+    if (typeof part === "string") found.push(part);
+    else if (Array.isArray(part)) part.forEach(visit);
+    else if (typeof part === "object" && part !== null) Object.entries(part).forEach(visit);
+  };
+  visit(value);
+  return found;
 }
 
 /** Names as environment keys are written, wherever they stand in a value: as a field, in an argument, in a script. */
 export function keysNamedIn(value: unknown): ReadonlySet<string> {
-  return new Set(texts(value).flatMap((text) => text.match(/[A-Z][A-Z0-9_]{2,}/g) ?? []));
+  return new Set(
+    texts(value)
+      .join(" ")
+      .match(/[A-Z][A-Z0-9_]{2,}/g),
+  );
 }

@@ -21,6 +21,16 @@ export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
   ["a GitHub token", /\bgh[pousr]_[A-Za-z0-9]{30,}/],
 ];
 
+/** The same patterns for detection, where one letter of a URL's scheme is enough: `[a-z]+` would rescan every word. */
+const DETECTORS = SECRET_PATTERNS.map(
+  ([what, { source, flags }]) => [what, new RegExp(source.replace(/^\[a-z\]\+/, "[a-z]"), flags)] as const,
+);
+
+/** The kinds of secret that a text appears to contain. */
+export function detectSecrets(text: string): string[] {
+  return DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
+}
+
 /** A name that is in no catalog, but that only a secret would have: PGPASSWORD, SMTP_TOKEN. */
 const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
@@ -118,8 +128,8 @@ export const secretsFromVault: JobRule = {
       ...Object.keys(FORBIDDEN_KEYS)
         .filter((key) => named.has(key))
         .map((key) => `names ${key}, which is forbidden: ${FORBIDDEN_KEYS[key]}; remove it`),
-      ...SECRET_PATTERNS.filter(([, pattern]) => pattern.test(text)).map(
-        ([what]) => `contains what looks like ${what}; put it into Vault and read it by a template`,
+      ...detectSecrets(text).map(
+        (what) => `contains what looks like ${what}; put it into Vault and read it by a template`,
       ),
       ...shown("meta", inMap(job.Meta)),
       ...groups(job, (group) => [

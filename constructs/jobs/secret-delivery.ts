@@ -7,11 +7,14 @@ import type { JobSpec } from "../nomad/spec";
 /** @throws ProblemError that lists every secret which no template of its job reads */
 export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec[]): void {
   const withheld = withheldSecrets(env);
-  const undelivered = jobs.flatMap((job) =>
-    SECRETS.filter(({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field))
-      .filter((secret) => !readsSecret(job, env.vault.kvMount, secret))
-      .map(({ field }) => ({ job: job.id, field })),
-  );
+  const undelivered = jobs.flatMap((job) => {
+    const blocks = secretBlocks(job);
+    return SECRETS.filter(
+      ({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field),
+    )
+      .filter((secret) => !readsSecret(blocks, env.vault.kvMount, secret))
+      .map(({ field }) => ({ job: job.id, field }));
+  });
   if (undelivered.length === 0) return;
   throw new ProblemError(
     "secret-not-delivered",
@@ -27,9 +30,11 @@ function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
   return backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
 }
 
-function readsSecret({ group }: JobSpec, mount: string, { path, field }: Secret): boolean {
+function secretBlocks({ group }: JobSpec): string[] {
+  return group.tasks.flatMap(({ templates = [] }) => templates.flatMap(({ data }) => data.split("with secret ")));
+}
+
+function readsSecret(blocks: readonly string[], mount: string, { path, field }: Secret): boolean {
   const reference = new RegExp(`\\.Data\\.data(\\.| ")${field}\\b`);
-  return group.tasks
-    .flatMap(({ templates = [] }) => templates.flatMap(({ data }) => data.split("with secret ")))
-    .some((block) => block.startsWith(`"${mount}/data/${path}"`) && reference.test(block));
+  return blocks.some((block) => block.startsWith(`"${mount}/data/${path}"`) && reference.test(block));
 }

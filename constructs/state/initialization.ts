@@ -1,7 +1,7 @@
 /** Terraform's memory of the state that a stack's folder was initialized for. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { EnvironmentInput } from "../../environments/schema";
 
 export type Backend = EnvironmentInput["backend"];

@@ -48,8 +48,7 @@ function replaceStacks(from: string, to: string): void {
   const files = stackFiles(from);
   for (const gone of stackFiles(to).filter((file) => !files.includes(file))) rmSync(join(to, gone));
   for (const file of [...files, MANIFEST]) {
-    if (existsSync(join(to, file)) && readFileSync(join(to, file), "utf8") === readFileSync(join(from, file), "utf8"))
-      continue;
+    if (existsSync(join(to, file)) && readFileSync(join(to, file)).equals(readFileSync(join(from, file)))) continue;
     mkdirSync(dirname(join(to, file)), { recursive: true });
     renameSync(join(from, file), join(to, file));
   }

@@ -7,6 +7,7 @@ import {
   TerraformStack,
   Tokenization,
 } from "cdktf";
+import { withFastResolution } from "./token-resolution";
 
 /** A value of another stack, for what is no provider: use its `expression`. */
 export class FromOtherStack extends TerraformLocal {}
@@ -26,6 +27,10 @@ export abstract class PlatformStack extends TerraformStack {
       if (TerraformProvider.isTerraformProvider(element) || element instanceof FromOtherStack)
         Tokenization.resolve(element.toTerraform(), { scope: this, resolver, preparing: true });
     }
+  }
+
+  override toTerraform(): ReturnType<TerraformStack["toTerraform"]> {
+    return withFastResolution(() => super.toTerraform());
   }
 }
 
@@ -50,11 +55,15 @@ export function danglingReferences(stacks: readonly (readonly [id: string, text:
   const declared = stacks.map(([id, text]) => [id, new Set(addresses(text))] as const);
   return stacks.flatMap(([id, text]) => {
     const own = declared.find(([other]) => other === id)![1];
+    // One pass finds every `.name.`, so the text is searched only for the few addresses that it may contain.
+    const segments = new Set(text.match(/\.[^.\s"]+(?=\.)/g));
+    const mentions = (address: string) =>
+      segments.has(address.slice(address.lastIndexOf("."))) && text.includes(`${address}.`);
     return declared.flatMap(([other, names]) =>
       other === id
         ? []
         : [...names]
-            .filter((address) => !own.has(address) && text.includes(`${address}.`))
+            .filter((address) => !own.has(address) && mentions(address))
             .map(
               (address) =>
                 `[cross-stack] ${id}: refers to ${address} of ${other}: ` +

@@ -1,5 +1,5 @@
 /** The authority of a server's certificate, as an environment names it. */
-import { z } from "zod";
+import * as z from "zod";
 import { nonEmpty, withExample } from "./fields";
 
 /** It goes into a job: a container cannot read the node's file. */

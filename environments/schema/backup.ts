@@ -1,5 +1,5 @@
 /** Backups of the data plane: how often, how long they are kept, where else they go, and what makes them late. */
-import { z } from "zod";
+import * as z from "zod";
 import { authoritySchema } from "./authority";
 import { count, duration, urlOrSecret, nonEmpty, withExample } from "./fields";
 

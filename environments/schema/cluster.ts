@@ -1,5 +1,5 @@
 /** Nodes and the three control planes: Nomad, Consul, Vault. */
-import { z } from "zod";
+import * as z from "zod";
 import {
   count,
   duration,

@@ -1,5 +1,5 @@
 /** What market data must be there before anybody trades by it: `gvfx data coverage` judges by these. */
-import { z } from "zod";
+import * as z from "zod";
 import { FEED_NAMES, FEED_RECORDS, type Feed } from "../../contracts/markets";
 import { duration, withExample } from "./fields";
 

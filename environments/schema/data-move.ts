@@ -1,5 +1,5 @@
 /** How the data moves from legacy's Convex to the platform's, on its own and before any process does. */
-import { z } from "zod";
+import * as z from "zod";
 import { duration, label, nonEmpty, portNumber, size, url, withExample } from "./fields";
 
 /** In the checkout, so nothing outside it is ever rewritten. */

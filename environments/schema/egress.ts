@@ -1,5 +1,5 @@
 /** How the platform leaves for the exchange, which knows an API key by addresses. */
-import { z } from "zod";
+import * as z from "zod";
 import { tailnetAddress, url, withExample } from "./fields";
 
 export const egressSchema = z.strictObject({

@@ -2,7 +2,7 @@
  * Building blocks of the environment schema. Each field carries an example, which
  * an error message shows beside what is wrong.
  */
-import { z } from "zod";
+import * as z from "zod";
 import { Duration, port, Size } from "../../contracts/units";
 
 // An environment is parsed once: compiling a parser for each object costs more than it saves.

@@ -1,5 +1,5 @@
 /** The name of a host, as Terraform and certificates have it: with a port at most. */
-import { z } from "zod";
+import * as z from "zod";
 import { withExample } from "./fields";
 
 const HOST = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?$/i;

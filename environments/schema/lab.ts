@@ -1,5 +1,5 @@
 /** The lab: machines that are containers on one network of one Docker engine. */
-import { z } from "zod";
+import * as z from "zod";
 import { IMAGE_ROLES, METRICS_IMAGES, type ImageRole } from "../../contracts/images";
 import { byContainer } from "../../contracts/services";
 import { label, portNumber, tailnetAddress, withExample } from "./fields";

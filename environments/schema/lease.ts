@@ -1,5 +1,5 @@
 /** Times of the worker's lease. environments/singleton says how they depend on each other. */
-import { z } from "zod";
+import * as z from "zod";
 import { authoritySchema } from "./authority";
 import { duration, nonEmpty } from "./fields";
 

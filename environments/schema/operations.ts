@@ -1,5 +1,5 @@
 /** How it is operated: backend, alerts, legacy, cutover thresholds. */
-import { z } from "zod";
+import * as z from "zod";
 import { sshSchema } from "./cluster";
 import { count, duration, label, nonEmpty, urlOrSecret, portNumber, tailnetAddress, url, withExample } from "./fields";
 import { hostName } from "./host";

@@ -1,5 +1,5 @@
 /** What runs: images, ports, resources, markets, tuning and the data plane. */
-import { z } from "zod";
+import * as z from "zod";
 import { METRICS_IMAGES } from "../../contracts/images";
 import { spelled } from "../../contracts/markets";
 import { byContainer, DEFAULT_PORTS } from "../../contracts/services";

@@ -1,0 +1,53 @@
+/**
+ * cdktf resolves a stack twice, and each time builds a context and runs several searches for every key and value.
+ * Few of them hold a token. This copies the literals and passes only the rest to cdktf.
+ */
+import { Token, Tokenization, type ResolveOptions } from "cdktf";
+
+const resolveAll = Tokenization.resolve;
+
+/** Runs synchronous `work` with the shortcut installed: cdktf has no option for a stack's resolver. */
+export function withFastResolution<T>(work: () => T): T {
+  const previous = Tokenization.resolve;
+  Tokenization.resolve = (value: unknown, options) => {
+    try {
+      return resolveTokens(value, options);
+    } catch {
+      // cdktf's error names the path of the bad value only when it starts from the root.
+      return resolveAll(value, options);
+    }
+  };
+  try {
+    return work();
+  } finally {
+    Tokenization.resolve = previous;
+  }
+}
+
+function resolveTokens(value: unknown, options: ResolveOptions): unknown {
+  if (isLiteral(value)) return value;
+  // A list token is encoded in an element, and a map token in a key: cdktf needs those containers whole.
+  if (Array.isArray(value) && value.every((item) => typeof item === "object" || isLiteral(item)))
+    return value.map((item) => resolveTokens(item, options)).filter((item) => item !== undefined);
+  if (!isPlainObject(value) || !Object.keys(value).every(isLiteral)) return resolveAll(value, options);
+  const result: Record<string, unknown> = {};
+  for (const key of Object.keys(value)) {
+    const resolved = resolveTokens(value[key], options);
+    if (resolved !== undefined) result[key] = resolved;
+  }
+  return result;
+}
+
+/** Number tokens are negative, and about -1e+289 when printed into a string. */
+const TOKEN_MARKER = /\{TfToken\[|e\+\d{3}/;
+
+function isLiteral(value: unknown): boolean {
+  if (typeof value === "string")
+    return !TOKEN_MARKER.test(value) && value !== Token.STRING_MAP_TOKEN_VALUE && value !== Token.ANY_MAP_TOKEN_VALUE;
+  if (typeof value === "number") return value >= 0;
+  return value === undefined || value === null || typeof value === "boolean";
+}
+
+function isPlainObject(value: unknown): value is Record<string, unknown> {
+  return Object.getPrototypeOf(value) === Object.prototype && !Tokenization.isResolvable(value);
+}
