@@ -28,11 +28,12 @@ const API_CALLERS: readonly JobName[] = [JOBS.guardian];
 /** Where API_TOKEN lives; callers of the API read it too. */
 const API_TOKEN_PATH = "app/api-token";
 
-const APP_PATHS: readonly { readonly services: readonly AppService[]; readonly path: string }[] = [
-  { services: ["api", "worker"], path: "app/trading" },
-  { services: ["api", "frontend"], path: API_TOKEN_PATH },
-  { services: ["worker"], path: "app/worker" },
-];
+/** Each set of readers has its own path, so that a policy grants no secret to a service that does not read it. */
+function appSecretPath(key: string, sortedReaders: readonly AppService[]): string {
+  if (key === "API_TOKEN") return API_TOKEN_PATH;
+  const name = sortedReaders.join("-");
+  return name === "api-worker" ? "app/trading" : `app/${name}`;
+}
 
 function appSecrets(): Secret[] {
   const readers = new Map<string, Set<AppService>>();
@@ -42,17 +43,14 @@ function appSecrets(): Secret[] {
     readers.set(entry.key, services);
   }
   return [...readers].map(([key, services]) => {
-    const home = APP_PATHS.find((p) => p.services.length === services.size && p.services.every((s) => services.has(s)));
-    if (!home)
-      throw new Error(
-        `no Vault path is set aside for readers ${[...services].join(", ")} of ${key}: add one to APP_PATHS in contracts/secrets.ts`,
-      );
+    const sorted = [...services].sort();
+    const path = appSecretPath(key, sorted);
     return {
       field: key,
-      path: home.path,
+      path,
       readers: [
-        ...home.services.map((service): JobName => APP_SERVICE_JOB[service]),
-        ...(home.path === API_TOKEN_PATH ? API_CALLERS : []),
+        ...sorted.map((service): JobName => APP_SERVICE_JOB[service]),
+        ...(path === API_TOKEN_PATH ? API_CALLERS : []),
       ],
       origin: key === "API_TOKEN" ? "generated" : key === "TIMESCALE_URL" ? "derived" : "operator",
       required: REQUIRED_HERE.has(key) || ENV_CONTRACT.some((e) => e.key === key && e.required),

@@ -69,7 +69,7 @@ describe("bindings", () => {
   cpSync(join(root, "package.json"), join(copy, "package.json"));
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
   afterAll(() => rmSync(copy, { recursive: true }));
-  const check = () => spawnSync("node", ["scripts/bindings.mjs", "--check"], { cwd: copy, encoding: "utf8" });
+  const check = () => spawnSync("node", ["scripts/build/bindings.mjs", "--check"], { cwd: copy, encoding: "utf8" });
 
   test("are what the committed schemas make", () => {
     expect(check().status).toBe(0);

@@ -1,6 +1,15 @@
 /** The platform as a package in a folder of one's own, from the files that npm packs. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { dependencies, name, version } from "../../package.json";
@@ -40,6 +49,12 @@ function gvfx(args: readonly string[], GVFX_ENV?: string) {
   });
   return { status, stdout, stderr: stderr.trim() };
 }
+
+test("the package holds no tests and no CI configuration", () => {
+  const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
+  expect(files).toContain("main.ts");
+  expect(files.filter((file) => /__tests__|\.test\.|\.snap$|^jest\.|^\.(ci|github)/.test(file))).toEqual([]);
+});
 
 test("gvfx can be run, and says its version", () => {
   expect(statSync(join(installed, "scripts/gvfx.mjs")).mode & 0o777).toBe(statSync("scripts/gvfx.mjs").mode & 0o777);

@@ -10,7 +10,7 @@ import {
   Token,
   Tokenization,
 } from "cdktf";
-import fc from "fast-check";
+import fc from "../properties";
 import { withFastResolution } from "../../constructs/state/token-resolution";
 
 const scope = new TerraformStack(Testing.app(), "stack");

@@ -1,9 +1,11 @@
-/** A service and a feed are added as CONTRIBUTING says: on a copy, by the very lines that it shows. */
+/** A secret, a service and a feed are added as CONTRIBUTING says: on a copy, by the very lines that it shows. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { ENV_CATALOG } from "../../contracts/env-catalog";
 
+const CATALOG = "contracts/env-catalog.ts";
 const root = resolve(__dirname, "../..");
 const copy = mkdtempSync(join(tmpdir(), "gvfx-records-"));
 
@@ -35,6 +37,12 @@ beforeAll(() => {
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
   add("contracts/services.ts", '  images: { job: "gvfx-images", registers: [] },\n', shown("Add a service"));
   add("contracts/markets.ts", '  ticker: { table: "bingx_tickers", ...CAPTURED },\n', shown("Add a feed"));
+  add(CATALOG, "  // API server\n", shown("Add a secret"));
+  add(
+    CATALOG,
+    "  // Frontend\n",
+    '  { key: "SESSION_KEY", kind: "string", services: ["frontend", "api"], secret: true },\n',
+  );
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
@@ -48,6 +56,39 @@ test("the service runs by its record: a job that holds to every rule, its image 
   };
   expect(job.TaskGroups).toMatchObject([{ Count: 1, Services: [{ Name: "gvfx-blackbox" }] }]);
   expect(job.TaskGroups[0].Tasks[0].Config.image).toMatch(/^prom\/blackbox-exporter@sha256:/);
+});
+
+test.each([
+  ["WEBHOOK_SIGNING_KEY", "app/api", ["gvfx-api"]],
+  ["SESSION_KEY", "app/api-frontend", ["gvfx-api", "gvfx-frontend"]],
+])("the secret %s reaches its readers' jobs and policies, and no others", (key, path, readers) => {
+  execFileSync(process.execPath, ["scripts/synth.cjs"], { cwd: copy, env: { CDKTF_OUTDIR: "out" } });
+  const resources = (stack: string, type: string): Record<string, string>[] =>
+    Object.values(JSON.parse(readFileSync(join(copy, "out/stacks", stack, "cdk.tf.json"), "utf8")).resource[type]);
+  const jobs = resources("app", "nomad_job").filter(({ jobspec }) => jobspec.includes(`${key}={{`));
+  expect(jobs.map(({ jobspec }) => JSON.parse(jobspec).ID)).toEqual(readers);
+  const policies = resources("foundation", "vault_policy").filter(({ policy }) => policy.includes(`/data/${path}"`));
+  expect(policies.map(({ name }) => name)).toEqual(readers.map((job) => expect.stringContaining(job)));
+});
+
+test("npm run contracts compares and imports a file, and keeps the catalog's comments", () => {
+  const catalog = () => readFileSync(join(copy, CATALOG), "utf8");
+  const contracts = (records: readonly object[], ...args: string[]) => {
+    writeFileSync(join(copy, "app.json"), `\uFEFF${JSON.stringify(records)}\r\n`, "utf16le");
+    return spawnSync("npm", ["run", "-s", "contracts", "--", "app.json", ...args], { cwd: copy, encoding: "utf8" });
+  };
+  const edited = catalog();
+  cpSync(join(root, CATALOG), join(copy, CATALOG));
+  const original = catalog();
+  const extended = [...ENV_CATALOG, { ...ENV_CATALOG[0], key: "IMPORTED" }];
+  expect(contracts(extended, "--check")).toMatchObject({ status: 1, stderr: expect.stringContaining("IMPORTED") });
+  expect(contracts([{ key: "INCOMPLETE" }]).status).toBe(1);
+  expect(catalog()).toBe(original);
+  expect(contracts(extended).status).toBe(0);
+  expect(contracts(extended, "--check").status).toBe(0);
+  expect(contracts(ENV_CATALOG).status).toBe(0);
+  expect(catalog()).toBe(original);
+  writeFileSync(join(copy, CATALOG), edited);
 });
 
 test("of the feed the compiler asks for how the lab's worker reads it, and nothing else", () => {

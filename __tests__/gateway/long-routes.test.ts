@@ -1,6 +1,5 @@
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { LONG_ROUTES, LONGEST_CALL, SAFE_METHODS, WRITES } from "../../contracts/http";
+import appWriteRoutes from "./app-write-routes.json";
 
 test.each([
   ["api", "POST", "/bingx/market-data/backfill", true],
@@ -44,25 +43,9 @@ test("each call is decided once, and none is one that may be repeated", () => {
   }
 });
 
-interface Call {
-  readonly method: string;
-  readonly path: string;
-}
-const contract = join(__dirname, "../../../shared/contracts/http-contract.json");
-const present = existsSync(contract);
-
-(present ? test : test.skip)(
-  `every call of the app's contract that changes something is decided${present ? "" : " (skipped: no contract beside the repository)"}`,
-  () => {
-    const { api, rlService } = JSON.parse(readFileSync(contract, "utf8")) as { api: Call[]; rlService: Call[] };
-    const changing = [
-      ...api.map((call) => ({ ...call, service: "api" as const })),
-      ...rlService.map((call) => ({ ...call, service: "rl-service" as const })),
-    ].filter(({ method }) => method !== "GET");
-    expect(changing.length).toBeGreaterThan(20);
-    const undecided = changing.filter(
-      ({ service, method, path }) => !WRITES[service].some((write) => write.method === method && write.path === path),
-    );
-    expect(undecided.map(({ service, method, path }) => `${service} ${method} ${path}`)).toEqual([]);
-  },
-);
+// The fixture lists the app's routes other than GET. Update it when the app adds one.
+test.each(["api", "rl-service"] as const)("every write route of %s is classified", (service) => {
+  const classified = WRITES[service].map(({ method, path }) => `${method} ${path}`);
+  expect(appWriteRoutes[service]).not.toEqual([]);
+  expect(classified).toEqual(expect.arrayContaining(appWriteRoutes[service]));
+});

@@ -43,7 +43,7 @@ export function verifySchemas(bindings, providers) {
   throw new BindingsError(
     problems.join("\n  "),
     "bindings are only as good as the schema they come from, and that must be the provider's own.",
-    'run "node scripts/bindings.mjs --schemas" with terraform on PATH and commit bindings/.',
+    'run "node scripts/build/bindings.mjs --schemas" with terraform on PATH and commit bindings/.',
   );
 }
 

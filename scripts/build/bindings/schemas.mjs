@@ -23,7 +23,7 @@ export function extractSchemas(providers, env) {
     source[provider.name] = {
       address: address(provider),
       version: provider.version,
-      obtained: `terraform ${terraformVersion} providers schema -json, by scripts/bindings.mjs --schemas`,
+      obtained: `terraform ${terraformVersion} providers schema -json, by scripts/build/bindings.mjs --schemas`,
       kept: {
         resources: `${provider.resources.length} of ${Object.keys(all.resource_schemas).length}`,
         dataSources: `${provider.dataSources.length} of ${Object.keys(all.data_source_schemas).length}`,

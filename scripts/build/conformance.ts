@@ -6,11 +6,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
-import { SOURCES } from "../environments/place";
-import { EXIT } from "./command/exit-codes";
-import { instanceOfAdminKey } from "./systems/convex/admin-key";
-import { conformity } from "./data/convex/conformance";
-import type { ConvexAccess } from "./systems/convex/access";
+import { SOURCES } from "../../environments/place";
+import { EXIT } from "../command/exit-codes";
+import { instanceOfAdminKey } from "../systems/convex/admin-key";
+import { conformity } from "../data/convex/conformance";
+import type { ConvexAccess } from "../systems/convex/access";
 
 async function convex({ url, adminKey }: { readonly url: string; readonly adminKey: string }): Promise<number> {
   const key = adminKey.trim();

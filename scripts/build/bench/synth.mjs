@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { performance } from "node:perf_hooks";
 import { fileURLToPath } from "node:url";
-import bundle from "./bundle.cjs";
+import bundle from "../../bundle.cjs";
 
-const root = resolve(dirname(fileURLToPath(import.meta.url)), "..");
+const root = resolve(dirname(fileURLToPath(import.meta.url)), "../../..");
 const outdir = mkdtempSync(join(tmpdir(), "gvfx-bench-"));
 const env = { ...process.env, CDKTF_OUTDIR: outdir, CHECKPOINT_DISABLE: "1", CI: "1" };
 
@@ -39,7 +39,7 @@ try {
   const template = fastest(3, cdktf, ["synth", "--app", "npx tsx main.ts", "--output", outdir]);
   const tsx = fastest(3, "npx", ["tsx", "main.ts"]);
   const growth = JSON.parse(
-    spawnSync("node", [bundle.freshBundle("scripts/bench-growth.ts").file], { cwd: root, env, encoding: "utf8" })
+    spawnSync("node", [bundle.freshBundle("scripts/build/bench/growth.ts").file], { cwd: root, env, encoding: "utf8" })
       .stdout,
   );
   const rows = [

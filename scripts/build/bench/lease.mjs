@@ -4,7 +4,7 @@
  * and resident memory, under each runtime that is on PATH, against a real Consul.
  * With Bun also what the fence adds to a worker's own process.
  *
- *   node scripts/lease-cost.mjs [SECONDS a case, default 30]
+ *   node scripts/build/bench/lease.mjs [SECONDS a case, default 30]
  *
  * Needs Linux with /proc, and consul on PATH, and a machine that does little else: one
  * that is busy makes the same work take up to twice the time. Exit codes: 0 within the goal, 1 beyond
@@ -23,7 +23,7 @@ const GOAL = { cpuPercent: 1, rssMiB: 64 };
 /** Until a runtime has compiled what it runs and its heap is settled: half a minute in, it takes a third less than at first. */
 const WARM_UP_MS = 20_000;
 const READY_MS = 30_000;
-const BUNDLE = fileURLToPath(new URL("../runtime/worker-lease.mjs", import.meta.url));
+const BUNDLE = fileURLToPath(new URL("../../../runtime/worker-lease.mjs", import.meta.url));
 const TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
 /** Production's. */

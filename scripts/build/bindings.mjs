@@ -2,21 +2,21 @@
 /**
  * Provider bindings for vultr and tailscale, which have no prebuilt package.
  *
- *   node scripts/bindings.mjs             committed schemas -> bindings/, offline
- *   node scripts/bindings.mjs --check     the same, compared only: exit 1 and a list of the files that differ
- *   node scripts/bindings.mjs --schemas   real providers -> bindings/schemas/ first, by terraform (add --check: compare only)
+ *   node scripts/build/bindings.mjs             committed schemas -> bindings/, offline
+ *   node scripts/build/bindings.mjs --check     the same, compared only: exit 1 and a list of the files that differ
+ *   node scripts/build/bindings.mjs --schemas   real providers -> bindings/schemas/ first, by terraform (add --check: compare only)
  *
  * Exit codes: 0 done or no difference, 1 --check found differences, 2 could not run.
  */
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { generate } from "./build/bindings/generate.mjs";
-import { BindingsError, readProviders, schemaDir, verifySchemas } from "./build/bindings/providers.mjs";
-import { extractSchemas } from "./build/bindings/schemas.mjs";
-import { apply, differences } from "./build/bindings/tree.mjs";
+import { generate } from "./bindings/generate.mjs";
+import { BindingsError, readProviders, schemaDir, verifySchemas } from "./bindings/providers.mjs";
+import { extractSchemas } from "./bindings/schemas.mjs";
+import { apply, differences } from "./bindings/tree.mjs";
 
-const repository = fileURLToPath(new URL("..", import.meta.url));
+const repository = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Runs one command line and returns its exit code. `root` is the folder that holds bindings/. */
 export async function main(argv, root = repository) {
@@ -58,7 +58,7 @@ function report({ check, schemas, count, changes }) {
   for (const { path, state } of changes) console.log(`${(check ? state : done[state]).padEnd(8)} ${path}`);
   if (changes.length === 0) return console.log(`bindings: ${count} files, all up to date`);
   if (!check) return console.log(`bindings: ${count} files, ${changes.length} files updated`);
-  const command = schemas ? "node scripts/bindings.mjs --schemas" : "npm run bindings";
+  const command = schemas ? "node scripts/build/bindings.mjs --schemas" : "npm run bindings";
   console.error(`bindings: ${changes.length} files are not what is generated. Run "${command}" and commit bindings/.`);
 }
 

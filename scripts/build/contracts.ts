@@ -1,0 +1,88 @@
+/** `npm run contracts -- FILE [--check]`: imports the app's env contract into contracts/env-catalog.ts, or compares the two. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as z from "zod";
+import { ENV_CONTRACT, type EnvEntry } from "../../contracts/env";
+import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
+import { readText } from "../../contracts/text-file";
+import { SOURCES } from "../../environments/place";
+
+const CATALOG = "contracts/env-catalog.ts";
+
+const entrySchema = z.object({
+  key: z.string().regex(/^\w+$/),
+  kind: z.enum(["string", "url", "int", "number", "boolean", "csv", "enum"]),
+  services: z.array(z.enum(Object.keys(APP_SERVICE_JOB) as AppService[])),
+  required: z.boolean(),
+  default: z.string().nullable(),
+  secret: z.boolean(),
+});
+
+function readContract(path: string): EnvEntry[] {
+  try {
+    return z
+      .array(entrySchema)
+      .min(1)
+      .parse(JSON.parse(readText(path)));
+  } catch (error) {
+    const reason = error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message;
+    const fields = Object.keys(entrySchema.shape).join(", ");
+    throw new Error(`cannot read ${path}\n${reason}\nFix: name a JSON file that holds an array of { ${fields} }`);
+  }
+}
+
+function formatRecord(entry: EnvEntry): string {
+  const fields = [
+    `key: "${entry.key}"`,
+    `kind: "${entry.kind}"`,
+    `services: [${entry.services.map((service) => `"${service}"`).join(", ")}]`,
+    entry.required && "required: true",
+    entry.default !== null && `default: ${JSON.stringify(entry.default)}`,
+    entry.secret && "secret: true",
+  ];
+  return `  { ${fields.filter(Boolean).join(", ")} },`;
+}
+
+/** Replaces the records in the catalog's source. Comment lines stay above the key that they precede. */
+function replaceRecords(source: string, entries: readonly EnvEntry[]): string {
+  const [, head, records, tail] = /^(.*?const VARIABLES = \[\n)(.*?)(\] as const.*)$/s.exec(
+    source.replaceAll("\r\n", "\n"),
+  )!;
+  const previous = [...records.matchAll(/^((?: *(?:\/\/.*)?\n)*) *\{\s*key: "(\w+)"/gm)];
+  const lines = entries.map((entry) => {
+    // A key may have several records, so each match is used once.
+    const index = previous.findIndex(([, , key]) => key === entry.key);
+    const comment = index < 0 ? "" : previous.splice(index, 1)[0][1];
+    return `${comment}${formatRecord(entry)}\n`;
+  });
+  return head + lines.join("") + tail;
+}
+
+function importContract(path: string, checkOnly: boolean): void {
+  const entries = readContract(path);
+  const ours = ENV_CONTRACT.map(formatRecord);
+  const theirs = entries.map(formatRecord);
+  const changes = [
+    ...ours.filter((record) => !theirs.includes(record)).map((record) => `-${record}`),
+    ...theirs.filter((record) => !ours.includes(record)).map((record) => `+${record}`),
+  ].join("\n");
+  if (changes === "") return;
+  if (checkOnly)
+    throw new Error(`${CATALOG} differs from ${path}\n${changes}\nFix: edit it, or run: npm run contracts -- ${path}`);
+  const target = join(SOURCES, CATALOG);
+  writeFileSync(target, replaceRecords(readText(target), entries));
+  console.log(changes);
+}
+
+const args = process.argv.slice(2);
+const paths = args.filter((arg) => arg !== "--check");
+if (paths.length !== 1) {
+  console.error("contracts: expected the path of the app's env contract\nFix: npm run contracts -- FILE [--check]");
+  process.exit(2);
+}
+try {
+  importContract(paths[0], args.includes("--check"));
+} catch (error) {
+  console.error(`contracts: ${(error as Error).message}`);
+  process.exitCode = 1;
+}
