@@ -54,7 +54,8 @@ function sourceFiles(entry) {
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);
   }
-  return files;
+  // The runtime bundles are outputs of synth.
+  return files.filter((path) => !/^runtime\/[^/]+\.mjs$/.test(path));
 }
 
 /** Hash of every source file's path and content. */

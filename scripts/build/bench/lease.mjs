@@ -17,13 +17,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 
 /** Issue 5's goal for the steady cost. */
 const GOAL = { cpuPercent: 1, rssMiB: 64 };
 /** Until a runtime has compiled what it runs and its heap is settled: half a minute in, it takes a third less than at first. */
 const WARM_UP_MS = 20_000;
 const READY_MS = 30_000;
-const BUNDLE = fileURLToPath(new URL("../../../runtime/worker-lease.mjs", import.meta.url));
+const BUNDLE = bundleFile(fileURLToPath(new URL("../../..", import.meta.url)), "worker-lease");
 const TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
 /** Production's. */
