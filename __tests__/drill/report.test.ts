@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { drillMarginsSchema } from "../../scripts/build/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
-import { drillDocsPage, recordedDrill } from "../../scripts/drill/report/docs-page";
+import { renderDrillPage, readDrillRecord } from "../../scripts/build/docs/drill";
 import { verdictTitle } from "../../scripts/drill/report/glance";
 import { drillRecord, recordJson, reportJson } from "../../scripts/drill/report/json";
 import { lanesOf, nodesOf } from "../../scripts/drill/report/lanes";
@@ -277,14 +277,14 @@ describe("in docs/", () => {
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);
   });
 
-  test("docs/drill.md takes it in between its markers; before the first drill it says so", () => {
+  test("docs/drill.md takes it in between its markers; without a record it keeps its figures", () => {
     const page = readFileSync("docs/drill.md", "utf8");
-    const made = drillDocsPage(page, drillRecord(report));
+    const made = renderDrillPage(page, drillRecord(report));
     expect(made).toContain("**86.5 s**");
-    expect(drillDocsPage(made, null)).toBe(drillDocsPage(page, null));
-    expect(drillDocsPage(page, null)).not.toContain("**86.5 s**");
-    expect(() => drillDocsPage("# A page", null)).toThrow(/^docs\/drill\.md .*"<!-- .*"/);
-    expect(recordedDrill("docs/no-such-drill.json")).toBeUndefined();
-    expect(() => recordedDrill("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
+    expect(renderDrillPage(made, undefined)).toBe(made);
+    expect(renderDrillPage(page, undefined)).not.toContain("**86.5 s**");
+    expect(() => renderDrillPage("# A page", undefined)).toThrow(/^docs\/drill\.md .*"<!-- .*"/);
+    expect(readDrillRecord("docs/no-such-drill.json")).toBeUndefined();
+    expect(() => readDrillRecord("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
   });
 });

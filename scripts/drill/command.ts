@@ -14,7 +14,7 @@ import { openLabScene } from "./lab-scene";
 import { drillProgress } from "./progress";
 import { registerRecovery } from "./recovery/command";
 import type { openRecovery } from "./recovery/lab";
-import { recordJson } from "./report/json";
+import { DRILL_RECORD, recordJson } from "./report/json";
 import { passed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { drillSingleton, writeReport } from "./singleton";
@@ -37,8 +37,6 @@ interface SingletonFlags {
   readonly continue: boolean;
   readonly again?: readonly string[];
 }
-
-const RECORD = "docs/drill.json";
 
 export function drillCommand(io: DrillDependencies = {}): Command {
   const { variables = process.env, drill = drillSingleton } = io;
@@ -110,15 +108,15 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   declareExitCodes(command.command("report"), { onError: EXIT.failed })
     .description("write report.html and report.json of a drill again")
     .argument("[folder]", "of the drill", undefined)
-    .option("--record", `also write ${RECORD}, from which docs are made`, false)
+    .option("--record", `also write ${DRILL_RECORD}, from which docs are made`, false)
     .action(
       run(({ write }, path: string | undefined, { record }: { record: boolean }) => {
         const folder = path === undefined ? ResultFolder.newest() : new ResultFolder(path);
         const report = folder.read();
         write(writeReport(folder.path, report));
         if (!record) return;
-        writeFileSync(RECORD, recordJson(report));
-        write(`${RECORD}; now: npm run docs`);
+        writeFileSync(DRILL_RECORD, recordJson(report));
+        write(`${DRILL_RECORD}; now: npm run docs`);
       }),
     );
 

@@ -9,6 +9,7 @@ import { INEQUALITIES } from "../../../environments/singleton/inequalities";
 import { SETTINGS } from "../../../scripts/build/docs/worker-settings";
 import { drillMargins, withTables, workerPage, workerTables } from "../../../scripts/build/docs/worker";
 import { environment } from "../../jobs/worked-example";
+import { keepMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
@@ -74,4 +75,20 @@ test("the drill's report is read, and a malformed one is an error", () => {
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+test("without a record, a regenerated row keeps its own measurement and takes the new settings", () => {
+  const margins = {
+    "dead-after": { measuredMs: 9_120, of: 10_000, samples: 7 },
+    "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
+  };
+  const slow = parseEnvironment("slow", {
+    ...production,
+    name: "slow",
+    lease: { ...production.lease, lockDelay: "14s" },
+  });
+  const render = (...args: Parameters<typeof workerTables>) => Object.values(workerTables(...args)).join("\n");
+  const previous = render([environment], margins);
+  for (const text of [previous, previous.replaceAll("\n", "\r\n")])
+    expect(keepMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
 });

@@ -1,5 +1,5 @@
 /** `gvfx docs`: the pages of docs/ that are made from code, so they cannot drift. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
@@ -8,8 +8,8 @@ import { parseEnvironment } from "../../../environments/parse";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { DRILL_PAGE, drillDocsPage } from "../../drill/report/docs-page";
 import { readSynthesized } from "../../systems/terraform/manifest";
+import { DRILL_PAGE, keepMeasurements, readDrillRecord, renderDrillPage } from "./drill";
 import { foundationPage, type Addressed } from "./foundation";
 import { guardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE, commandsPage } from "./reference-commands";
@@ -30,6 +30,8 @@ export async function generatedPages(program: Command, sources: readonly PageSou
   const { synthesize } = await import("../../../synth");
   const { ENVIRONMENT_PAGE, environmentPage } = await import("./reference-environment");
   const env = example();
+  const record = readDrillRecord();
+  const worker = workerPage(env);
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
   try {
     synthesize(env, outdir);
@@ -40,8 +42,8 @@ export async function generatedPages(program: Command, sources: readonly PageSou
       { file: "docs/guardrails.md", text: guardrailsPage() },
       { file: "docs/foundation.md", text: foundationPage(foundation) },
       { file: README, text: readmePage(env, readSynthesized(outdir)) },
-      { file: WORKER_PAGE, text: workerPage(env) },
-      { file: DRILL_PAGE, text: drillDocsPage() },
+      { file: WORKER_PAGE, text: record ? worker : keepMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")) },
+      { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
       { file: CONTRACTS_PAGE, text: contractsPage(env) },
       { file: COMMANDS_PAGE, text: commandsPage(program) },
@@ -61,7 +63,9 @@ export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): C
         example,
         io,
       )(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
-        const stale = (await pages()).filter(({ file, text }) => readIfThere(file) !== text);
+        const stale = (await pages()).filter(
+          ({ file, text }) => !existsSync(file) || readFileSync(file, "utf8") !== text,
+        );
         for (const { file, text } of stale) {
           if (check) logError(`${file} differs from the code that generates it; write it again: npm run docs`);
           else {
@@ -73,12 +77,4 @@ export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): C
         return check && stale.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
-}
-
-function readIfThere(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return undefined;
-  }
 }

@@ -3,6 +3,9 @@ import { marginsOf, type Margin, type MarginId } from "../analysis-margins";
 import { summariesOf, verdictOf, type CaseSummary, type Verdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 
+/** Carries a drill from `drill report --record` to `npm run docs`. Not committed. */
+export const DRILL_RECORD = "docs/drill.json";
+
 /** Raised when a field changes its meaning or goes away; new ones may come without. */
 export const FORMAT = 1;
 

@@ -1,0 +1,32 @@
+/** The drill's figures in docs/. They change only when a drill was recorded; otherwise the pages keep their own. */
+import { existsSync, readFileSync } from "node:fs";
+import { casesTable } from "../../drill/cases-table";
+import { DRILL_RECORD, FORMAT, type DrillRecord } from "../../drill/report/json";
+import { drillSummary } from "../../drill/report/markdown";
+import { withTables } from "./worker";
+
+export const DRILL_PAGE = "docs/drill.md";
+
+/** @returns undefined when no drill was recorded in this checkout. @throws Error when it has another format */
+export function readDrillRecord(file = DRILL_RECORD): DrillRecord | undefined {
+  if (!existsSync(file)) return undefined;
+  const record = JSON.parse(readFileSync(file, "utf8")) as DrillRecord;
+  if (record.format !== FORMAT)
+    throw new Error(
+      `${file} has format ${record.format}, and this code reads ${FORMAT}, so ${DRILL_PAGE} cannot be made from it; run the drill again and record it`,
+    );
+  return record;
+}
+
+export function renderDrillPage(page: string, record: DrillRecord | undefined): string {
+  return withTables(page, { cases: casesTable(), ...(record && { results: drillSummary(record) }) }, DRILL_PAGE);
+}
+
+/** Copies each row's measurement from the previous docs/worker.md into the row with the same id. */
+export function keepMeasurements(page: string, previous: string): string {
+  const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
+  const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));
+  return page.replace(/^\| `([\w-]+)`.*/gm, (row, id: string) =>
+    row.replace("not measured yet", (cell) => measured.get(id) ?? cell),
+  );
+}
