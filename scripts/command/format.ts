@@ -1,16 +1,20 @@
-/** Formats tables, times and counts. */
+/** Formats tables, times, counts and errors. */
+
+type Rows = readonly (readonly string[])[];
+
+/** Pads each column to its widest cell. */
+export function formatColumns(rows: Rows, alignRight?: (column: number) => boolean): string[] {
+  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column].length)));
+  const pad = (cell: string, column: number): string =>
+    alignRight?.(column) ? cell.padStart(widths[column]) : cell.padEnd(widths[column]);
+  return rows.map((row) => row.map(pad).join("  ").trimEnd());
+}
 
 /** Cells in columns, indented. */
-export function formatTable(list: readonly (readonly string[])[]): string[] {
-  const widths = (list[0] ?? []).map((_, column) => Math.max(...list.map((row) => row[column].length)));
-  return list.map(
-    (row) =>
-      `  ${row
-        .map((cell, column) => cell.padEnd(widths[column]))
-        .join("  ")
-        .trimEnd()}`,
-  );
+export function formatTable(rows: Rows): string[] {
+  return formatColumns(rows).map((line) => `  ${line}`);
 }
+
 /** How long something took, or lasts. */
 export function formatElapsed(ms: number): string {
   return ms < 60_000
@@ -22,3 +26,8 @@ export function formatElapsed(ms: number): string {
 export function pluralize(n: number, singular: string, plural = `${singular}s`): string {
   return `${n} ${n === 1 ? singular : plural}`;
 }
+
+/** "1,234,567". */
+export const formatCount = (n: number): string => n.toLocaleString("en-US");
+
+export const errorMessage = (error: unknown): string => (error instanceof Error ? error.message : String(error));

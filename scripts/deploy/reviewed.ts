@@ -1,7 +1,7 @@
 /** A saved plan that an operator reviewed. It is deployed only if it was made from the stack as it is now. */
 import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
-import { fromBuffer } from "yauzl";
+import { fromBufferPromise } from "yauzl";
 import { parseJson } from "../command/json";
 
 /** Terraform keeps the configuration that it planned in the plan, the root module's files in this folder. */
@@ -30,16 +30,8 @@ export async function mustBePlanOf(stack: string, stackText: string, file: strin
 }
 
 async function configurationIn(plan: Buffer): Promise<string | undefined> {
-  const zip = await new Promise<import("yauzl").ZipFile>((done, failed) =>
-    fromBuffer(plan, { lazyEntries: true }, (error, opened) => (error ? failed(error) : done(opened))),
-  );
-  return new Promise((done, failed) => {
-    zip.on("error", failed);
-    zip.on("end", () => done(undefined));
-    zip.on("entry", (entry: import("yauzl").Entry) => {
-      if (entry.fileName !== CONFIGURATION) return zip.readEntry();
-      zip.openReadStream(entry, (error, stream) => (error ? failed(error) : void text(stream).then(done, failed)));
-    });
-    zip.readEntry();
-  });
+  const zip = await fromBufferPromise(plan);
+  for await (const entry of zip.eachEntry())
+    if (entry.fileName === CONFIGURATION) return await text(await zip.openReadStreamPromise(entry));
+  return undefined;
 }

@@ -1,4 +1,5 @@
 /** What the repetitions of each case come to. */
+import { groupBy } from "../command/collections";
 import {
   passed,
   POLICIES,
@@ -48,9 +49,7 @@ export interface CaseSummary {
 
 /** In the order in which the cases were run first. */
 export function summariesOf({ runs }: Pick<DrillReport, "runs">): CaseSummary[] {
-  return [...new Set(runs.map(({ caseId }) => caseId))].map((caseId) =>
-    summaryOf(runs.filter((run) => run.caseId === caseId)),
-  );
+  return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summaryOf);
 }
 
 function summaryOf(runs: readonly CaseRun[]): CaseSummary {

@@ -1,4 +1,5 @@
 /** Who ran when, from the lines that a worker writes while it runs: `<seq> <monotonic ms> <wall ms> <instance>`. */
+import { groupBy } from "../command/collections";
 import { FROZEN_AFTER_MS, type Policy, type Stretch } from "./result";
 
 export interface Tick {
@@ -46,15 +47,9 @@ export function stretchesOf(
   ticks: readonly Tick[],
   frozenAfterMs = FROZEN_AFTER_MS,
 ): Stretch[] {
-  const times = new Map<string, number[]>();
-  for (const { instance, at } of ticks) {
-    const own = times.get(instance);
-    if (own) own.push(at);
-    else times.set(instance, [at]);
-  }
   const stretches: Stretch[] = [];
-  for (const [instance, own] of times) {
-    own.sort((a, b) => a - b);
+  for (const [instance, group] of groupBy(ticks, (tick) => tick.instance)) {
+    const own = group.map(({ at }) => at).sort((a, b) => a - b);
     let first = 0;
     for (let next = 1; next <= own.length; next += 1) {
       if (next < own.length && own[next] - own[next - 1] <= frozenAfterMs) continue;

@@ -1,8 +1,8 @@
 /** What the ticks and the exchange's record say of one policy in one run of a case. */
 import {
+  longest,
   gapsOf,
   lengthOf,
-  longest,
   overlapsOf,
   sumOf,
   within,
@@ -64,13 +64,7 @@ export function pausesOf(policy: Policy, run: Observed): Interval[] {
 }
 
 /** When the run's first fault or action was: what is before it is the calm; the beginning of a run that has none. */
-export function disturbedAt({
-  events,
-  from,
-}: {
-  readonly events: readonly DrillEvent[];
-  readonly from: number;
-}): number {
+export function disturbedAt({ events, from }: Pick<CaseRun, "events" | "from">): number {
   const faults = events.filter(({ kind }) => kind === "fault" || kind === "action").map(({ at }) => at);
   return faults.length > 0 ? Math.min(...faults) : from;
 }

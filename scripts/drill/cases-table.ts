@@ -1,19 +1,16 @@
 /** The table of cases for docs/drill.md. */
-import type { DrillCase, Expected } from "./case";
+import { groupBy } from "../command/collections";
+import type { Expected } from "./case";
 import { CASES } from "./cases";
 
-export function casesTable(cases: readonly DrillCase[] = CASES): string {
-  const groups = [...new Set(cases.map(({ group }) => group))];
+export function casesTable(): string {
+  const cases = [...groupBy(CASES, ({ group }) => group).values()].flat();
   return [
     "| case | what happens | expected of the worker with a lease, besides that there are never two |",
     "|---|---|---|",
-    ...groups.flatMap((group) =>
-      cases
-        .filter((it) => it.group === group)
-        .map(
-          ({ id, title, expect, long, smoke }) =>
-            `| \`${id}\`${long ? " (long)" : ""}${smoke ? " (e2e)" : ""} | ${title} | ${expected(expect)} |`,
-        ),
+    ...cases.map(
+      ({ id, title, expect, long, smoke }) =>
+        `| \`${id}\`${long ? " (long)" : ""}${smoke ? " (e2e)" : ""} | ${title} | ${expected(expect)} |`,
     ),
   ].join("\n");
 }

@@ -6,8 +6,8 @@ import { run } from "../systems/run";
 import type { DrillMachine } from "./result";
 
 /** The commit, with "+changes" when files differ from it; "unknown" where there is no repository. */
-export async function commitOf(cwd?: string): Promise<string> {
-  const git = async (...args: string[]): Promise<string> => (await run("git", args, { cwd })).output.trim();
+export async function commitOf(): Promise<string> {
+  const git = async (...args: string[]): Promise<string> => (await run("git", args)).output.trim();
   try {
     return `${await git("rev-parse", "--short", "HEAD")}${(await git("status", "--porcelain")) === "" ? "" : "+changes"}`;
   } catch {

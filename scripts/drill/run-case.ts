@@ -1,7 +1,7 @@
 /** One repetition of one case: all well, a calm, the fault, the heal, all well again; then what the workers wrote is judged. */
 import { Duration } from "../../contracts/units";
 import { measuresOf, silenceOf } from "./analysis";
-import type { DrillCase, Lasts, Step } from "./case";
+import type { DrillCase, Step } from "./case";
 import { judge } from "./expectations";
 import type { CaseRun, DrillEvent } from "./result";
 import type { Mark, Scene } from "./scene";
@@ -123,7 +123,8 @@ async function perform(
   const replaced = (): Promise<void> => untilReplaced(scene, before, mark);
   const lasts = "for" in step ? step.for : undefined;
   try {
-    if (lasts !== undefined) await last(lasts, scene, replaced);
+    if (lasts === "until replaced") await replaced();
+    else if (lasts !== undefined) await scene.wait(lasts);
     else if ("replaces" in step && step.replaces) await replaced();
     await confirm?.();
   } finally {
@@ -133,10 +134,6 @@ async function perform(
   const healedAt = scene.now();
   await replaced();
   return { refused, healedAt };
-}
-
-async function last(lasts: Lasts, scene: Scene, replaced: () => Promise<void>): Promise<void> {
-  await (lasts === "until replaced" ? replaced() : scene.wait(lasts));
 }
 
 async function untilReplaced(scene: Scene, before: ReadonlySet<string>, mark: Mark): Promise<void> {

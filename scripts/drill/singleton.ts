@@ -36,21 +36,8 @@ export interface Finished {
   readonly folder: string;
 }
 
-export async function drillSingleton(
-  env: Environment,
-  lab: Lab,
-  {
-    cases,
-    leftOut = [],
-    repetitions,
-    goOn,
-    again = [],
-    progress,
-    signal,
-    open = openLabScene,
-    parent,
-  }: SingletonOptions,
-): Promise<Finished> {
+export async function drillSingleton(env: Environment, lab: Lab, options: SingletonOptions): Promise<Finished> {
+  const { cases, repetitions, goOn, again = [], progress, signal, open = openLabScene, parent } = options;
   // Before the lab is touched: a drill that cannot go on says so at once.
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
@@ -58,7 +45,7 @@ export async function drillSingleton(
     broughtForward(withoutRunsOf(earlier.read(), again), { commit: await commitOf(), values: valuesOf(env) });
   const opened = await open(env, lab, { signal, say: (line) => progress.say(line) });
   try {
-    const report = begun ?? (await newReport(env, { cases, leftOut, repetitions }, opened));
+    const report = begun ?? (await newReport(env, options, opened));
     const folder = earlier ?? ResultFolder.begin(report.createdAt, parent);
     const wanted =
       goOn === "these"

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { Duration } from "../../contracts/units";
 import type { Engine } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
+import { pollUntil } from "../command/poll";
 import type { DrillClock } from "./clock";
 import type { TickRecord } from "./tick-record";
 import { parseJson } from "../command/json";
@@ -90,19 +91,16 @@ export class TickReader {
    */
   async caughtUp(): Promise<void> {
     const { nodes, clock } = this.props;
-    const [asked, end] = [clock.now(), Date.now() + CAUGHT_UP_WITHIN.milliseconds];
-    const late = (): Machine[] => nodes.filter(({ name }) => (this.lookedAt.get(name) ?? -Infinity) <= asked);
-    while (late().length > 0) {
-      if (Date.now() > end)
-        throw new Error(
-          `the ticks on ${late()
-            .map(({ name }) => name)
-            .join(
-              " and ",
-            )} cannot be read, so nobody knows whether a worker ran there; see: npm run gvfx -- lab status`,
-        );
-      await pause(100);
-    }
+    const asked = clock.now();
+    const late = await pollUntil(
+      async () => nodes.map(({ name }) => name).filter((name) => (this.lookedAt.get(name) ?? -Infinity) <= asked),
+      (names) => names.length === 0,
+      { ms: CAUGHT_UP_WITHIN.milliseconds, everyMs: 100 },
+    );
+    if (late.length > 0)
+      throw new Error(
+        `the ticks on ${late.join(" and ")} cannot be read, so nobody knows whether a worker ran there; see: npm run gvfx -- lab status`,
+      );
   }
 
   private async follow({ name, container }: Machine): Promise<void> {

@@ -75,10 +75,8 @@ export class WorkerJobs {
     return true;
   }
 
-  async allocations(job?: string): Promise<NomadAllocation[]> {
-    return (await this.client.allocations()).filter(({ jobId }) =>
-      job === undefined ? jobId === JOBS.worker || jobId === PLAIN_JOB : jobId === job,
-    );
+  async allocations(job: string): Promise<NomadAllocation[]> {
+    return (await this.client.allocations()).filter(({ jobId }) => jobId === job);
   }
 
   /** Allocations that run and should. */

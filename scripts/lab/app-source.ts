@@ -7,6 +7,7 @@ import { readText } from "../../contracts/text-file";
 import type { Environment, Lab } from "../../environments/schema";
 import { Engine } from "../systems/docker";
 import { run } from "../systems/run";
+import { parseList } from "../command/options";
 
 /** Tag of images that were built from a checkout. */
 const TAG = "app-source";
@@ -41,9 +42,7 @@ export function appSourceOf(variables: Readonly<Record<string, string | undefine
       );
     return undefined;
   }
-  const only = variables.GVFX_APP_IMAGES?.split(",")
-    .map((name) => name.trim())
-    .filter(Boolean);
+  const only = variables.GVFX_APP_IMAGES === undefined ? undefined : parseList(variables.GVFX_APP_IMAGES);
   const known: readonly string[] = Object.values(FROM_CHECKOUT);
   const unknown = (only ?? []).filter((name) => !known.includes(name));
   if (unknown.length > 0)

@@ -60,6 +60,7 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
     allocations = allocationsOf,
     terminal = process.stdin.isTTY && process.stdout.isTTY,
   } = io;
+  const run = createActionFactory(environment, io);
   declareExitCodes(lab.command("exec"), { meanings: "that of the command which was run" })
     .description("run a command in a machine or in a job's container; its exit status is this one's")
     .argument("<machine|job>", "for example device, server-1, gvfx-api")
@@ -68,10 +69,7 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
     .option("--task <name>", "which task, for a job with several")
     .addHelpText("after", "\nExample: gvfx lab exec device -- curl -s http://gvfx-api.service.consul:8787/health")
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(
+      run(
         async (
           { env },
           name: string,

@@ -10,11 +10,9 @@ import { labMachines, type Machine } from "../systems/lab/machines";
 import { labClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { jobLogs } from "../health/inside/job-logs";
-import { lineCount } from "../health/inside/options";
+import { LOG_UNITS, lineCount } from "../health/inside/options";
 import { jobNamed } from "../health/inside/tasks";
 
-/** Units of a node that have a log of their own. */
-export const LOG_UNITS = ["nomad", "consul", "docker", "ssh"] as const;
 export type LogUnit = (typeof LOG_UNITS)[number];
 
 export interface LogOptions {

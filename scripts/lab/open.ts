@@ -13,15 +13,15 @@ export interface OpenDependencies extends CommandIo {
 }
 
 export function registerOpen(lab: Command, environment: () => Environment, io: OpenDependencies = {}): void {
+  const run = createActionFactory(environment, io);
   lab
     .command("open")
     .description("URLs of the UIs and APIs, and how to trust and log in to them")
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(({ env, write }, options: OpenOptions) => write(formatLabEndpoints(env, requireLab(env), options, io.sources))),
+      run(({ env, write }, options: OpenOptions) =>
+        write(formatLabEndpoints(env, requireLab(env), options, io.sources)),
+      ),
     );
 }

@@ -1,6 +1,6 @@
 /** The lease's status and a hand-over's result, for people. */
 import { workerOf, type Commands, type LeaseStatus } from "./assess";
-import { formatElapsed } from "../command/format";
+import { formatTable, formatElapsed } from "../command/format";
 import type { GiveResult } from "./give";
 import { LEGACY_STOPPED, textUnproven } from "./legacy-proof";
 import { SIDES, type Side } from "../systems/sides";
@@ -32,9 +32,8 @@ export function textLease({ mayRun, runs, next, seen, well }: LeaseStatus): stri
     ...sessionRow(seen),
     ...workerRows(seen),
   ];
-  const width = Math.max(...rows.map(([name]) => name.length));
   return [
-    ...rows.map(([name, value]) => `  ${name.padEnd(width)}  ${value}`),
+    ...formatTable(rows),
     "",
     ...(well
       ? [

@@ -10,7 +10,8 @@ import {
   type CoverageSettings,
   type Reading,
 } from "../../../scripts/data/backfill/assess";
-import { overall, type Gap, type Series } from "../../../scripts/data/backfill/report";
+import { type Gap, type Series } from "../../../scripts/data/backfill/report";
+import { worstVerdict } from "../../../scripts/command/verdict";
 
 const MINUTE = 60_000;
 const NOW = Date.parse("2026-03-10T12:00:30Z");
@@ -174,10 +175,10 @@ test("funding is judged over the history, in steps of eight hours", () => {
 });
 
 test("no success without a look", () => {
-  expect(overall([])).toBe("inconclusive");
-  expect(overall(["pass", "inconclusive", "fail"])).toBe("fail");
-  expect(overall(["pass", "inconclusive"])).toBe("inconclusive");
-  expect(overall(["pass", "pass"])).toBe("pass");
+  expect(worstVerdict([])).toBe("inconclusive");
+  expect(worstVerdict(["pass", "inconclusive", "fail"])).toBe("fail");
+  expect(worstVerdict(["pass", "inconclusive"])).toBe("inconclusive");
+  expect(worstVerdict(["pass", "pass"])).toBe("pass");
 });
 
 /** Each planted error of the environment, and where it must be found. */

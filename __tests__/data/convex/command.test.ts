@@ -12,6 +12,7 @@ import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { silentProgress } from "../../../scripts/command/progress";
 import { unzip, withLines } from "../snapshot/zip-files";
+import { contents } from "../../../scripts/data/snapshot/contents";
 import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
 import { environment as production } from "../../jobs/worked-example";
 import { useConsulDouble } from "../../procedure/consul-variables";
@@ -119,8 +120,9 @@ async function imports(path: string): Promise<void> {
     for await (const { line } of snapshot.documents(table)) tables.get(table)!.push(parseExported(line.toString()));
   }
   const files: (() => void)[] = [];
-  for await (const { id, contentType, stream } of snapshot.files()) {
-    const content = await buffer(await stream());
+  for await (const { id, line } of snapshot.documents("_storage")) {
+    const { contentType } = JSON.parse(line.toString()) as { contentType?: string };
+    const content = await buffer(contents(snapshot.archive, snapshot.fileMember(id)!));
     files.push(() => void fake.store(id, content, contentType ?? ""));
   }
   await snapshot.close();

@@ -19,9 +19,6 @@ export function memorySnapshot(
     async *documents(table) {
       yield* lines(table);
     },
-    async *files() {
-      yield* [];
-    },
     close: async () => undefined,
   };
   const report: SnapshotReport = {

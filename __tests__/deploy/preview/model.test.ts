@@ -72,7 +72,6 @@ describe("stacks", () => {
       kept: 1,
       constructs: [{ id: "users", resources: 1, types: [{ type: "thing", count: 1 }] }],
       lookups: 1,
-      ephemerals: 0,
       reads: [{ from: "first", value: "thing.made.id", usedBy: ["thing.user"] }],
     });
   });

@@ -3,8 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { compared, measure, percentile, type Baseline, type Workload } from "../../../scripts/health/acceptance/perf";
+import { compared, measure, type Baseline, type Workload } from "../../../scripts/health/acceptance/perf";
 import { verdictOf } from "../../../scripts/health/acceptance/result";
+import { percentile } from "../../../scripts/command/collections";
 import { saidBy } from "./said";
 
 const signal = new AbortController().signal;

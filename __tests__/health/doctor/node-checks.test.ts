@@ -3,7 +3,6 @@ import type { X509Certificate } from "node:crypto";
 /** What is seen of a node, judged: both sides of every line. */
 import {
   neededSpace,
-  percentile99,
   spaceOutcome,
   syncOutcome,
   volumesOutcome,
@@ -23,6 +22,7 @@ import {
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
 import type { Outcome } from "../../../scripts/command/outcome";
+import { percentile } from "../../../scripts/command/collections";
 import { disk, dataNode, env, facts, goodFacts, otherNode, withFile } from "./doubles/facts";
 
 const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;
@@ -56,8 +56,13 @@ describe("synchronous writes", () => {
   const timed = (seconds: number[]) => facts({ syncs: new Map([["/var/lib/nomad", { folder: "/var/lib", seconds }]]) });
 
   test("the 99th percentile is that of nearest rank", () => {
-    expect(percentile99(Array.from({ length: 100 }, (_, i) => i + 1))).toBe(99);
-    expect(percentile99([3, 1, 2])).toBe(3);
+    expect(
+      percentile(
+        Array.from({ length: 100 }, (_, i) => i + 1),
+        99,
+      ),
+    ).toBe(99);
+    expect(percentile([3, 1, 2], 99)).toBe(3);
   });
 
   test.each([

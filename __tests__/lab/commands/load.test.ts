@@ -9,7 +9,8 @@ import { registerLoad } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";
 import { parseRatio } from "../../../scripts/command/options";
 import { isDue, startLoad } from "../../../scripts/lab/load/generator";
-import { LATE_MS, percentile, Tally, textResult, type Outcome } from "../../../scripts/lab/load/tally";
+import { LATE_MS, Tally, textResult, type Outcome } from "../../../scripts/lab/load/tally";
+import { percentile } from "../../../scripts/command/collections";
 
 const outcome = (n: number, more: Partial<Outcome> = {}): Outcome => ({
   id: `r-${n}`,

@@ -55,14 +55,12 @@ export async function generatedPages(program: Command, sources: readonly PageSou
 }
 
 export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
+  const run = createActionFactory(example, io);
   return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
     .description("write the pages of docs/ that are made from code")
     .option("--check", "write nothing; fail when a page differs")
     .action(
-      createActionFactory(
-        example,
-        io,
-      )(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
+      run(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
         const stale = (await pages()).filter(
           ({ file, text }) => !existsSync(file) || readFileSync(file, "utf8") !== text,
         );

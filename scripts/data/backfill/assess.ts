@@ -2,8 +2,10 @@
 import { FEED_RECORDS, FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import type { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
+import { pluralize } from "../../command/format";
+import { worstVerdict } from "../../command/verdict";
 import { intervalMs } from "./interval";
-import { overall, type CoverageCell, type CoverageVerdict, type Series } from "./report";
+import { type CoverageCell, type CoverageVerdict, type Series } from "./report";
 import { candleSeries, lengthText, timeSeries, type Window } from "./series";
 
 export type CoverageSettings = Environment["coverage"];
@@ -54,7 +56,7 @@ export function assessCandles(
       : {
           series,
           verdict: "fail",
-          reason: `${interval}: ${series.missing} candle${series.missing === 1 ? "" : "s"} missing in ${series.gapCount} gap${series.gapCount === 1 ? "" : "s"}, the first from ${series.gaps[0].from} to ${series.gaps[0].to}`,
+          reason: `${interval}: ${pluralize(series.missing, "candle")} missing in ${pluralize(series.gapCount, "gap")}, the first from ${series.gaps[0].from} to ${series.gaps[0].to}`,
         };
   });
   return cell(pair, "candles", settings, now, judged);
@@ -115,7 +117,7 @@ function cell(
     pair,
     feed,
     table: FEEDS[feed],
-    verdict: overall(judged.map(({ verdict }) => verdict)),
+    verdict: worstVerdict(judged.map(({ verdict }) => verdict)),
     reasons:
       reasons.length > MAX_REASONS
         ? [...reasons.slice(0, MAX_REASONS), `and ${reasons.length - MAX_REASONS} more`]

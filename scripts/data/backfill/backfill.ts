@@ -3,8 +3,8 @@
  * Each call is short, is followed to its end in the app's own records when its answer does not come, and is written
  * down before and after, so nothing is done twice unseen.
  */
-import type { Duration } from "../../../contracts/units";
 import type { Progress, ProgressStep } from "../../command/progress";
+import { pluralize } from "../../command/format";
 import { windowOf, type CoverageSettings } from "./assess";
 import { makeCall, type BackfillSources } from "./call";
 import { followCall, type Waiting } from "./follow";
@@ -15,20 +15,14 @@ import type { CandleEdges, MarketData } from "./market-data";
 /** The app asks the exchange for so many at once. */
 const CANDLES_A_BATCH = 500;
 
-export interface BackfillOptions {
+export interface BackfillOptions extends Waiting {
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
   /** The most batches of 500 candles of each interval in one call; a call that needs fewer asks for fewer. */
   readonly maxBatches: number;
   /** Calls for one pair. */
   readonly maxCalls: number;
-  /** How long the app lets a run be before it takes it for dead. */
-  readonly runTimeout: Duration;
   readonly progress: Progress;
-  readonly say: (line: string) => void;
-  readonly wait: (time: Duration) => Promise<void>;
-  /** Milliseconds of a clock that only goes forward. */
-  readonly clock: () => number;
   readonly signal?: AbortSignal;
 }
 
@@ -38,12 +32,6 @@ export interface BackfillOptions {
  */
 export async function backfill(sources: BackfillSources, options: BackfillOptions): Promise<PairResult[]> {
   const { journal, data } = sources;
-  const waiting: Waiting = {
-    runTimeout: options.runTimeout,
-    wait: options.wait,
-    clock: options.clock,
-    say: options.say,
-  };
   const earlier = new Map(journal.state.done.map((result) => [result.pair, result]));
   if (journal.resumed)
     options.say(`goes on with ${journal.path}: ${earlier.size} of ${options.pairs.length} pairs are done`);
@@ -52,7 +40,7 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
     options.say(
       `an earlier run ended while it waited for the answer about ${open.pair}; asking the app's records what became of it`,
     );
-    const fate = await followCall(data, open, waiting);
+    const fate = await followCall(data, open, options);
     const before = journal.state.begun.get(open.pair);
     journal.write({
       event: "called",
@@ -72,10 +60,10 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
     options.signal?.throwIfAborted();
     const step = options.progress.step(`backfill of ${pair}`);
     try {
-      const result = await backfillPair(pair, sources, options, waiting, step);
+      const result = await backfillPair(pair, sources, options, step);
       journal.write({ event: "pair", result: { ...result } });
       results.push(result);
-      const said = `${result.outcome}, ${result.calls} call${result.calls === 1 ? "" : "s"}, ${result.rows} rows${result.note ? `; ${result.note}` : ""}`;
+      const said = `${result.outcome}, ${pluralize(result.calls, "call")}, ${result.rows} rows${result.note ? `; ${result.note}` : ""}`;
       if (result.outcome === "covered" || result.outcome === "exhausted") step.done(said);
       else step.failed(said);
     } catch (error) {
@@ -92,7 +80,6 @@ async function backfillPair(
   pair: string,
   sources: BackfillSources,
   options: BackfillOptions,
-  waiting: Waiting,
   step: ProgressStep,
 ): Promise<PairResult> {
   const { data, journal } = sources;
@@ -124,7 +111,7 @@ async function backfillPair(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },
       ++calls,
       sources,
-      waiting,
+      options,
       options.signal,
     );
     if ("outcome" in called) return result(called.outcome, called.note);

@@ -13,6 +13,7 @@ import { withClaim, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { SIDES, type Side } from "../../systems/sides";
 import { explain } from "../convex/explain";
+import { pluralize } from "../../command/format";
 import { backfill, type BackfillOptions } from "./backfill";
 import { backfillAccess, runTimeout, type BackfillAccess } from "./backfill-access";
 import { openJournal, type PairResult } from "./journal";
@@ -197,7 +198,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
 }
 
 function resultLine({ pair, outcome, calls, rows, note }: PairResult): string {
-  return `${pair}: ${outcome}, ${calls} call${calls === 1 ? "" : "s"}, ${rows} rows${note ? `; ${note}` : ""}`;
+  return `${pair}: ${outcome}, ${pluralize(calls, "call")}, ${rows} rows${note ? `; ${note}` : ""}`;
 }
 
 function save(folder: string, report: CoverageReport): string {

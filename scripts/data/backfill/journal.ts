@@ -14,41 +14,27 @@ export const PAIR_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed",
 /** `covered`: the window is full at both ends. `exhausted`: the exchange gives no more. The others are not done. */
 export type PairOutcome = (typeof PAIR_OUTCOMES)[number];
 
-export interface PairResult {
-  readonly pair: string;
-  readonly outcome: PairOutcome;
-  readonly calls: number;
-  /** Rows that the app wrote, new or again. */
-  readonly rows: number;
-  readonly note?: string;
-}
-
-/** What makes two backfills the same one. */
-export interface BackfillScope {
-  readonly side: string;
-  readonly pairs: readonly string[];
-  readonly intervals: readonly string[];
-  readonly maxBatches: number;
-}
-
 const pairResult = z.object({
   pair: z.string(),
   outcome: z.enum(PAIR_OUTCOMES),
   calls: z.number(),
+  /** Rows that the app wrote, new or again. */
   rows: z.number(),
   note: z.string().optional(),
 });
+export type PairResult = Readonly<z.output<typeof pairResult>>;
+
+/** What makes two backfills the same one. */
+const scopeSchema = z.object({
+  side: z.string(),
+  pairs: z.array(z.string()).readonly(),
+  intervals: z.array(z.string()).readonly(),
+  maxBatches: z.number(),
+});
+export type BackfillScope = Readonly<z.output<typeof scopeSchema>>;
+
 const eventSchema = z.discriminatedUnion("event", [
-  z.object({
-    event: z.literal("begun"),
-    at: z.string(),
-    scope: z.object({
-      side: z.string(),
-      pairs: z.array(z.string()),
-      intervals: z.array(z.string()),
-      maxBatches: z.number(),
-    }),
-  }),
+  z.object({ event: z.literal("begun"), at: z.string(), scope: scopeSchema }),
   z.object({
     event: z.literal("calling"),
     pair: z.string(),
@@ -112,12 +98,7 @@ export function openJournal(
           .map((name) => linesOf(join(folder, name)))
           .find((lines) => continues(lines.entries(), scope, now()));
     const lines = unfinished ?? linesOf(join(folder, `${now().toISOString().replaceAll(/[:.]/g, "-")}.jsonl`));
-    if (!unfinished)
-      lines.append({
-        event: "begun",
-        at: now().toISOString(),
-        scope: { ...scope, pairs: [...scope.pairs], intervals: [...scope.intervals] },
-      });
+    if (!unfinished) lines.append({ event: "begun", at: now().toISOString(), scope });
     return {
       path: lines.path,
       resumed: unfinished !== undefined,

@@ -3,9 +3,10 @@ import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { Side } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
 import { silentProgress, type Progress } from "../../command/progress";
+import { worstVerdict } from "../../command/verdict";
 import { AHEAD_MS, assessCandles, assessTimes, windowOf, type CoverageSettings, type Reading } from "./assess";
 import type { MarketData } from "./market-data";
-import { overall, type CoverageCell, type CoverageReport } from "./report";
+import { type CoverageCell, type CoverageReport } from "./report";
 
 /** After that many in a row it is away, and each further question would only take its time. */
 const UNREACHABLE_IN_A_ROW = 3;
@@ -54,14 +55,10 @@ export async function measureCoverage(
     }
   };
   const look = async (pair: string, feed: Feed): Promise<CoverageCell> => {
-    if (feed !== "candles")
-      return assessTimes(
-        pair,
-        feed,
-        await read(() => data.times(feed, pair, windowOf(feed, settings, now).from)),
-        settings,
-        now,
-      );
+    if (feed !== "candles") {
+      const times = await read(() => data.times(feed, pair, windowOf(feed, settings, now).from));
+      return assessTimes(pair, feed, times, settings, now);
+    }
     const readings = new Map<string, Reading>();
     for (const interval of settings.intervals)
       readings.set(
@@ -81,7 +78,7 @@ export async function measureCoverage(
     step.failed("interrupted");
     throw error;
   }
-  const verdict = overall(cells.map((cell) => cell.verdict));
+  const verdict = worstVerdict(cells.map((cell) => cell.verdict));
   step.done(verdict);
   return {
     version: 1,

@@ -61,8 +61,4 @@ export interface CoverageReport {
   readonly cells: readonly CoverageCell[];
 }
 
-/** One failure fails; without one, one that is unknown leaves the whole unknown. Nothing looked at is no success. */
-export function overall(verdicts: readonly CoverageVerdict[]): CoverageVerdict {
-  if (verdicts.includes("fail")) return "fail";
-  return verdicts.length === 0 || verdicts.includes("inconclusive") ? "inconclusive" : "pass";
-}
+export { worstVerdict as overall } from "../../command/verdict";

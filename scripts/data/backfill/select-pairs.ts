@@ -1,6 +1,7 @@
 /** Which pairs a command is about. */
 import { allPairs } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
+import { parseList } from "../../command/options";
 
 /** Case and dashes do not make another market. */
 const token = (pair: string): string => pair.replace(/-/g, "").toUpperCase();
@@ -14,10 +15,7 @@ export function selectPairs(
   { pairs, gold }: { readonly pairs?: string; readonly gold: boolean },
 ): string[] {
   const catalog = allPairs(markets);
-  const named = pairs
-    ?.split(",")
-    .map((pair) => pair.trim())
-    .filter(Boolean);
+  const named = pairs === undefined ? undefined : parseList(pairs);
   if (named?.length === 0)
     throw new Error(`--pairs names no pair; write for example --pairs ${markets.crypto.slice(0, 2).join(",")}`);
   const unknown = named?.filter((pair) => !catalog.some((known) => token(known) === token(pair))) ?? [];

@@ -1,6 +1,7 @@
 /** The coverage as a table, for people. */
 import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES } from "../../../contracts/markets";
+import { pluralize, formatColumns } from "../../command/format";
 import { type CoverageCell, type CoverageReport, type CoverageVerdict } from "./report";
 import { lengthText } from "./series";
 
@@ -17,10 +18,10 @@ export function textCoverage(report: CoverageReport, settings: Environment["cove
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
-    `Coverage of ${pairs.length} pair${pairs.length === 1 ? "" : "s"} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${storeAt(report.convex)}`,
+    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${storeAt(report.convex)}`,
     `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ${lengthText(settings.history.milliseconds)}, the others of the last ${lengthText(settings.live.milliseconds)}.`,
     "",
-    ...aligned([header, ...rows]),
+    ...formatColumns([header, ...rows], (column) => header[column] === "rows"),
     "",
     ...notPassed.flatMap((cell) =>
       cell.reasons.map((reason) => `${WORDS[cell.verdict]}  ${cell.pair} ${cell.feed} (${cell.table}): ${reason}`),
@@ -49,13 +50,3 @@ function figures({ series }: CoverageCell): string[] {
 
 const minute = (time: string | undefined): string =>
   time === undefined ? "-" : `${time.slice(0, 19).replace("T", " ")}Z`;
-
-function aligned(rows: readonly (readonly string[])[]): string[] {
-  const widths = rows[0].map((_, column) => Math.max(...rows.map((row) => row[column].length)));
-  return rows.map((row) =>
-    row
-      .map((text, column) => (column === 3 ? text.padStart(widths[column]) : text.padEnd(widths[column])))
-      .join("  ")
-      .trimEnd(),
-  );
-}

@@ -198,8 +198,6 @@ export interface DiffAgainstOptions {
   readonly folder: string;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
-  /** Documents listed per table. @default as in diffSnapshots */
-  readonly samples?: number;
 }
 
 /**

@@ -17,8 +17,6 @@ export interface ExportOptions {
   readonly includeFiles?: boolean;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
-  /** How long to wait for another client's export. @default 30 min */
-  readonly busyPatience?: Duration;
 }
 
 /**
@@ -37,7 +35,7 @@ export async function exportSnapshot(
     throw new Error(`${out} exists already, and is left alone; name another file with --out, or remove it`);
   await mkdir(dirname(out), { recursive: true, mode: 0o700 });
   const partial = `${out}.part`;
-  const deadline = Date.now() + (options.busyPatience ?? BUSY_PATIENCE).milliseconds;
+  const deadline = Date.now() + BUSY_PATIENCE.milliseconds;
   for (;;) {
     await othersExport(instance, deadline, progress, signal);
     // What an interrupted download left.

@@ -15,10 +15,6 @@ export class Random {
   below(limit: number): number {
     return Math.floor((this.next() / 2 ** 32) * limit);
   }
-
-  pick<T>(from: readonly T[]): T {
-    return from[this.below(from.length)];
-  }
 }
 
 const BASE32 = "0123456789abcdefghjkmnpqrstvwxyz";

@@ -19,8 +19,6 @@ export interface Member {
   readonly compressedBytes: number;
   /** Uncompressed. */
   readonly bytes: number;
-  /** Offset of its local header in the archive. */
-  readonly header: number;
   /** Offset of its first data byte. */
   readonly start: number;
 }
@@ -43,28 +41,19 @@ const ENCRYPTED = 1;
 /** @throws SnapshotError when it is no zip file, is cut off, or its directory cannot be read */
 export async function openArchive(path: string): Promise<Archive> {
   const handle = await open(path, "r").catch((error: NodeJS.ErrnoException) => {
-    throw new SnapshotError(
+    throw SnapshotError.inaccessible(
       path,
-      {
-        place: "the file",
-        what:
-          error.code === "ENOENT" ? "there is no such file" : `it cannot be opened (${error.code ?? error.message})`,
-        fix: "Give the path of a snapshot's zip file",
-      },
-      false,
+      error.code === "ENOENT" ? "there is no such file" : `it cannot be opened (${error.code ?? error.message})`,
+      "Give the path of a snapshot's zip file",
     );
   });
   try {
     const stat = await handle.stat();
     if (!stat.isFile())
-      throw new SnapshotError(
+      throw SnapshotError.inaccessible(
         path,
-        {
-          place: "the file",
-          what: "it is not a regular file",
-          fix: "Give the path of a snapshot's zip file, not of a folder",
-        },
-        false,
+        "it is not a regular file",
+        "Give the path of a snapshot's zip file, not of a folder",
       );
     const { zip, entries, directoryStart, directoryEnd } = await readDirectory(path, handle, stat.size);
     try {
@@ -90,10 +79,7 @@ export async function openArchive(path: string): Promise<Archive> {
             what,
             fix: "Export again: what an import would read of it is not certain",
           });
-        if (local instanceof Error || twice) {
-          if (!(local instanceof Error)) spans.push({ entry, local });
-          continue;
-        }
+        if (local instanceof Error) continue;
         spans.push({ entry, local });
         if (what === undefined)
           members.push({
@@ -102,7 +88,6 @@ export async function openArchive(path: string): Promise<Archive> {
             crc32: entry.crc32,
             compressedBytes: entry.compressedSize,
             bytes: entry.uncompressedSize,
-            header: entry.relativeOffsetOfLocalHeader,
             start: local.fileDataStart,
           });
       }
@@ -124,13 +109,6 @@ function unusable(entry: yauzl.Entry): string | undefined {
     return `it is compressed by method ${entry.compressionMethod}, which a snapshot never has`;
   const unixType = (entry.externalFileAttributes >>> 28) & 0xf;
   return unixType === 0xa ? "it is a symbolic link" : undefined;
-}
-
-interface Directory {
-  readonly zip: yauzl.ZipFile;
-  readonly entries: yauzl.Entry[];
-  readonly directoryStart: number;
-  readonly directoryEnd: number;
 }
 
 /** Reads through our handle, which outlives yauzl's reader. */
@@ -162,27 +140,16 @@ class HandleReader extends yauzl.RandomAccessReader {
   }
 }
 
-function readDirectory(path: string, handle: FileHandle, size: number): Promise<Directory> {
-  return new Promise((resolve, reject) => {
-    const fail = (error: Error): void => void unreadable(path, handle, size, error).then(reject, reject);
-    const begin = (error: Error | null, zip: yauzl.ZipFile): void => {
-      if (error) return fail(error);
-      const cursor = (): number => zip.readEntryCursor as unknown as number; // the types call the offset a boolean
-      const directoryStart = cursor();
-      const entries: yauzl.Entry[] = [];
-      zip.on("error", fail);
-      zip.on("end", () => resolve({ zip, entries, directoryStart, directoryEnd: cursor() }));
-      zip.on("entry", (entry: yauzl.Entry) => {
-        entries.push(entry);
-        zip.readEntry();
-      });
-      zip.readEntry();
-    };
-    yauzl.fromRandomAccessReader(
-      new HandleReader(handle),
-      size,
-      { lazyEntries: true, autoClose: false, strictFileNames: true, validateEntrySizes: false },
-      begin,
-    );
-  });
+async function readDirectory(path: string, handle: FileHandle, size: number) {
+  try {
+    const options = { autoClose: false, strictFileNames: true, validateEntrySizes: false };
+    const zip = await yauzl.fromRandomAccessReaderPromise(new HandleReader(handle), size, options);
+    const cursor = (): number => zip.readEntryCursor as unknown as number; // the types call the offset a boolean
+    const directoryStart = cursor();
+    const entries: yauzl.Entry[] = [];
+    for await (const entry of zip.eachEntry()) entries.push(entry);
+    return { zip, entries, directoryStart, directoryEnd: cursor() };
+  } catch (error) {
+    throw await unreadable(path, handle, size, error as Error);
+  }
 }

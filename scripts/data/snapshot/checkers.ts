@@ -3,11 +3,11 @@
  * to do. Inflating runs in Node's own threads; scanning and hashing are ours, and one
  * thread of them is slower than the inflating.
  */
-import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { ProblemError } from "../../../contracts/problem";
+import { SOURCES } from "../../../environments/place";
 import { LineChecker, type BlockResult, type CheckerTotals } from "./line-checker";
 import type { Block } from "./lines";
 
@@ -127,7 +127,7 @@ function threadCode(): string {
     // oxlint-disable-next-line typescript/no-require-imports -- loaded only where threads are used
     const { buildSync } = require("esbuild") as typeof import("esbuild");
     const { outputFiles } = buildSync({
-      entryPoints: [join(repositoryRoot(), "scripts/data/snapshot/checker-thread.ts")],
+      entryPoints: [join(SOURCES, "scripts/data/snapshot/checker-thread.ts")],
       bundle: true,
       platform: "node",
       format: "cjs",
@@ -138,13 +138,4 @@ function threadCode(): string {
     compiled = outputFiles[0].text;
   }
   return compiled;
-}
-
-/** The bundle runs from dist/bundle, tests from here. */
-function repositoryRoot(): string {
-  for (let folder = __dirname; ; folder = dirname(folder)) {
-    if (existsSync(join(folder, "scripts", "gvfx.ts"))) return folder;
-    if (folder === dirname(folder))
-      throw new Error("the repository's root is not above this file: run gvfx from a whole checkout");
-  }
 }

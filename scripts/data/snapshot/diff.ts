@@ -102,12 +102,7 @@ class TableComparison {
     const hash = digests?.[0] ?? new MultisetDigest();
     await this.each(this.first, hash, (fingerprint, id) => {
       const seen = ids.add(fingerprint.high, fingerprint.low);
-      if (seen === "again")
-        throw new SnapshotError(this.first.path, {
-          place: this.table,
-          what: `the _id ${id()} is there twice`,
-          fix: `Validate it first: gvfx data validate ${this.first.path}`,
-        });
+      if (seen === "again") throw this.duplicateId(this.first, id());
       if (seen === "new") ids.set(hash.high, hash.low);
     });
     const other = digests?.[1] ?? new MultisetDigest();
@@ -117,12 +112,7 @@ class TableComparison {
       if (seen === "new") {
         this.added++;
         this.sample(id, "added");
-      } else if (!ids.mark())
-        throw new SnapshotError(this.second.path, {
-          place: this.table,
-          what: `the _id ${id()} is there twice`,
-          fix: `Validate it first: gvfx data validate ${this.second.path}`,
-        });
+      } else if (!ids.mark()) throw this.duplicateId(this.second, id());
       else if (!ids.has(other.high, other.low)) {
         this.changed++;
         this.sample(id, "changed");
@@ -138,6 +128,11 @@ class TableComparison {
       this.sample(id, "removed");
       wanted--;
     });
+  }
+
+  private duplicateId({ path }: OpenedSnapshot, id: string): SnapshotError {
+    const fix = `Validate it first: gvfx data validate ${path}`;
+    return new SnapshotError(path, { place: this.table, what: `the _id ${id} is there twice`, fix });
   }
 
   private sample(id: () => string, kind: DiffKind): void {

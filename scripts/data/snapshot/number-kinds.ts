@@ -7,6 +7,7 @@
  * single whole float. A field whose every float was whole shows nothing of it; then
  * only `_creationTime`, which is a float always, gives the tool away.
  */
+import { groupBy } from "../../command/collections";
 
 /** Fields beyond this many, for example names that are data, are not counted: the memory stays flat. */
 const MOST_FIELDS = 3_000;
@@ -27,22 +28,10 @@ export const looksTouched = ({ int64, wholeFloats, brokenFloats }: FieldNumbers)
 
 /** Adds up what was counted apart. */
 export function summed(counts: readonly (readonly FieldNumbers[])[]): FieldNumbers[] {
-  const fields = new Map<string, FieldNumbers>();
-  for (const counted of counts.flat()) {
-    const known = fields.get(counted.field);
-    fields.set(
-      counted.field,
-      known === undefined
-        ? counted
-        : {
-            field: counted.field,
-            int64: known.int64 + counted.int64,
-            wholeFloats: known.wholeFloats + counted.wholeFloats,
-            brokenFloats: known.brokenFloats + counted.brokenFloats,
-          },
-    );
-  }
-  return [...fields.values()];
+  return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
+    const sum = (kind: Exclude<keyof FieldNumbers, "field">): number => parts.reduce((n, part) => n + part[kind], 0);
+    return { field, int64: sum("int64"), wholeFloats: sum("wholeFloats"), brokenFloats: sum("brokenFloats") };
+  });
 }
 
 export class NumberKinds {

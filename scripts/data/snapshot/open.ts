@@ -1,12 +1,10 @@
 /** Opens a snapshot for reading: its documents by table, its stored files. */
-import { Readable } from "node:stream";
 import { openArchive, type Archive, type Member } from "./archive";
 import { contents } from "./contents";
 import { lineBlocks, linesOf } from "./lines";
 import { snapshotMembers, STORAGE } from "./members";
 import { DocumentScanner } from "./scanner";
-import { SnapshotError, type Snapshot, type SnapshotDocument, type SnapshotFile } from "./types";
-import { storageRow } from "./storage-row";
+import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
 
 /** An opened snapshot that also shows its members, for what compares two of them. */
 export interface OpenedSnapshot extends Snapshot {
@@ -28,7 +26,6 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   }
   const member = (table: string): Member | undefined =>
     table === STORAGE ? members.storage : members.tables.get(table);
-  const documents = (table: string): AsyncGenerator<SnapshotDocument> => documentsOf(archive, member(table));
   return {
     path,
     archive,
@@ -38,26 +35,7 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
     tableBytes: (table) => member(table)?.bytes ?? 0,
     member,
     fileMember: (id) => members.files.get(id),
-    documents,
-    files: async function* (): AsyncGenerator<SnapshotFile> {
-      for await (const { line } of documents(STORAGE)) {
-        const row = storageRow(line.toString("utf8"));
-        if (typeof row === "string")
-          throw new SnapshotError(path, {
-            place: "_storage/documents.jsonl",
-            what: row,
-            fix: `gvfx data validate ${path} says where`,
-          });
-        const file = members.files.get(row.id);
-        if (file === undefined)
-          throw new SnapshotError(path, {
-            place: "_storage/documents.jsonl",
-            what: `the stored file ${row.id} is missing`,
-            fix: "Export again",
-          });
-        yield { ...row, stream: async () => Readable.from(contents(archive, file), { objectMode: false }) };
-      }
-    },
+    documents: (table) => documentsOf(archive, member(table)),
     close: () => archive.close(),
   };
 }

@@ -1,5 +1,4 @@
 /** What is known of a snapshot: the zip file that `convex export` writes and `convex import` reads. */
-import type { Readable } from "node:stream";
 import type { Progress } from "../../command/progress";
 
 /** Something that is wrong in a snapshot. */
@@ -58,19 +57,6 @@ export interface SnapshotDocument {
   readonly line: Buffer;
 }
 
-export interface SnapshotFile {
-  /** `_id` of its row in _storage. */
-  readonly id: string;
-  /** Base64, as the row has it. */
-  readonly sha256: string;
-  /** Bytes, as the row has it. */
-  readonly size: number;
-  /** Undefined: the row has none. */
-  readonly contentType: string | undefined;
-  /** The file's bytes, their CRC-32 checked. */
-  stream(): Promise<Readable>;
-}
-
 /** An opened snapshot. Its structure was sound when it was opened; its contents are checked as they are read. */
 export interface Snapshot {
   readonly path: string;
@@ -84,7 +70,6 @@ export interface Snapshot {
   tableBytes(table: string): number;
   /** Documents of a table (also "_storage") in the file's order. @throws SnapshotError at a line that is no document */
   documents(table: string): AsyncIterable<SnapshotDocument>;
-  files(): AsyncIterable<SnapshotFile>;
   close(): Promise<void>;
 }
 
@@ -113,5 +98,10 @@ export class SnapshotError extends Error {
     readonly found: boolean = true,
   ) {
     super(`${path}: ${problem.place}: ${problem.what}. ${problem.fix}`);
+  }
+
+  /** The file could not be read, so nothing is known of its contents. */
+  static inaccessible(path: string, what: string, fix: string): SnapshotError {
+    return new SnapshotError(path, { place: "the file", what, fix }, false);
   }
 }

@@ -22,6 +22,8 @@ export async function validateFiles(
   { ids, checkers, required }: { readonly ids: UniqueIds; readonly checkers: Checkers; readonly required: boolean },
 ): Promise<SnapshotFiles | undefined> {
   const { problems } = reading;
+  const report = (place: string, what: string, kind?: string): void =>
+    problems.add(STORAGE, { place, what, fix: AGAIN }, kind);
   if (storage === undefined && files.size === 0) {
     if (required)
       problems.add(STORAGE, {
@@ -33,12 +35,7 @@ export async function validateFiles(
   }
   const rows = new Map<string, StorageRow>();
   let broken = false;
-  if (storage === undefined)
-    problems.add(STORAGE, {
-      place: STORAGE_DOCUMENTS,
-      what: `it is missing, and ${files.size} stored files are there`,
-      fix: AGAIN,
-    });
+  if (storage === undefined) report(STORAGE_DOCUMENTS, `it is missing, and ${files.size} stored files are there`);
   else {
     const before = problems.all().length;
     await validateDocuments(reading, storage, ids, checkers);
@@ -47,8 +44,7 @@ export async function validateFiles(
       eachLine(contents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
         if (!scanner.scan(buffer, start, end)) return; // named already
         const row = storageRow(buffer.toString("utf8", start, end));
-        if (typeof row === "string")
-          problems.add(STORAGE, { place: `${STORAGE_DOCUMENTS} line ${line}`, what: row, fix: AGAIN });
+        if (typeof row === "string") report(`${STORAGE_DOCUMENTS} line ${line}`, row);
         else rows.set(row.id, row);
       }),
     );
@@ -60,13 +56,9 @@ export async function validateFiles(
     bytes += member.bytes;
     const row = rows.get(id);
     if (row === undefined && !broken && storage !== undefined)
-      problems.add(
-        STORAGE,
-        {
-          place: member.name,
-          what: `it is surplus: no row of ${STORAGE_DOCUMENTS} names it, and an import would take it all the same`,
-          fix: AGAIN,
-        },
+      report(
+        member.name,
+        `it is surplus: no row of ${STORAGE_DOCUMENTS} names it, and an import would take it all the same`,
         "surplus",
       );
     const hash = createHash("sha256");
@@ -80,17 +72,9 @@ export async function validateFiles(
     if (row === undefined || read === undefined) return;
     const sha256 = hash.digest("base64");
     if (row.size !== member.bytes)
-      problems.add(
-        STORAGE,
-        { place: member.name, what: `it has ${member.bytes} bytes, and its row says ${row.size}`, fix: AGAIN },
-        "size",
-      );
+      report(member.name, `it has ${member.bytes} bytes, and its row says ${row.size}`, "size");
     if (row.sha256 !== sha256)
-      problems.add(
-        STORAGE,
-        { place: member.name, what: `its SHA-256 is ${sha256} (base64), and its row says ${row.sha256}`, fix: AGAIN },
-        "hash",
-      );
+      report(member.name, `its SHA-256 is ${sha256} (base64), and its row says ${row.sha256}`, "hash");
     digest.add(JSON.stringify([id, sha256, member.bytes, row.contentType ?? null]));
   };
   const waiting = [...files].values();
@@ -101,14 +85,6 @@ export async function validateFiles(
   );
   for (const { id } of rows.values())
     if (!files.has(id))
-      problems.add(
-        STORAGE,
-        {
-          place: STORAGE_DOCUMENTS,
-          what: `the stored file ${id} is missing: its row is there, its bytes are not`,
-          fix: AGAIN,
-        },
-        "missing",
-      );
+      report(STORAGE_DOCUMENTS, `the stored file ${id} is missing: its row is there, its bytes are not`, "missing");
   return { count: files.size, bytes, digest: digest.hex() };
 }

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { silentProgress } from "../../command/progress";
+import { errorMessage } from "../../command/format";
 import { openArchive, type Archive } from "./archive";
 import { checkersFor } from "./checkers";
 import { snapshotMembers } from "./members";
@@ -66,7 +67,7 @@ async function validateArchive(
     else step.failed(`${count} ${count === 1 ? "problem" : "problems"}`);
     return { path: archive.path, bytes: archive.bytes, sha256, tables, files, problems: found };
   } catch (error) {
-    step.failed(error instanceof Error ? error.message : String(error));
+    step.failed(errorMessage(error));
     throw error;
   } finally {
     await checkers.close();
@@ -88,14 +89,10 @@ async function hashFile(
   } catch (error) {
     step.failed((error as Error).message);
     if (signal?.aborted) throw error;
-    throw new SnapshotError(
+    throw SnapshotError.inaccessible(
       path,
-      {
-        place: "the file",
-        what: `it cannot be read (${(error as Error).message})`,
-        fix: "Copy it to a sound disk and try again",
-      },
-      false,
+      `it cannot be read (${(error as Error).message})`,
+      "Copy it to a sound disk and try again",
     );
   }
   const sha256 = hash.digest("hex");

@@ -5,6 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { synthesizeCached, type Synthesized } from "../../systems/terraform/synthesized";
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
+import { errorMessage } from "../../command/format";
 import { givenPlans } from "./given-plans";
 import { planFile, planned, withPlans, type Planner } from "./planned";
 import { diffComment, diffText, exitCodeOf, type Diff, type StackOutcome } from "./report";
@@ -29,6 +30,7 @@ interface Flags {
 
 export function diffCommand(environment: () => Environment, io: DiffDependencies = {}): Command {
   const { synthesize = synthesizeCached, planner = terraformPlanner } = io;
+  const run = createActionFactory(environment, io);
   return declareExitCodes(new Command("diff"), {
     onError: EXIT.failed,
     meanings: "0 no change, 2 changes, 1 a broken guardrail or a stack that could not be planned",
@@ -55,10 +57,7 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
         "Exit status: 0 no change, 2 changes, 1 when a guardrail is broken or a stack could not be planned.",
     )
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
+      run(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
         const diff = await diffOf(env, stacksNamed(names), {
           synthesize,
           planner: from === undefined ? planner(env) : givenPlans(from),
@@ -90,7 +89,7 @@ async function diffOf(
     return {
       environment: env.name,
       stacks: [],
-      guardrails: { broken: error instanceof Error ? error.message : String(error) },
+      guardrails: { broken: errorMessage(error) },
     };
   }
   const all = (folder: string): Promise<StackOutcome[]> =>

@@ -3,24 +3,34 @@ import { protectedResource } from "../../../constructs/guardrails/protected";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
 import { listed } from "../preview/words";
+import { z } from "zod";
 import { effectOf, jobSentences, listWords, type Json } from "./job-words";
 import { same } from "./leaves";
-import type { PlannedAction, PlannedChange, StackPlan } from "./plan";
+import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
 import { isSecretName, withoutSecrets } from "./secrets";
 import { changeText, hiddenText, valueText } from "./texts";
 
-export interface DescribedChange {
-  readonly address: string;
+const changeSchema = z.object({
+  address: z.string(),
   /** "job gvfx-api", "variable gvfx/market". */
-  readonly what: string;
-  readonly action: PlannedAction;
+  what: z.string(),
+  action: z.enum(PLANNED_ACTIONS),
   /** What would be lost; undefined for a harmless change. */
-  readonly danger: string | undefined;
+  danger: z.string().optional(),
   /** Description, one line each. */
-  readonly words: readonly string[];
+  words: z.array(z.string()).readonly(),
   /** What users notice while it is applied. */
-  readonly effect: string | undefined;
-}
+  effect: z.string().optional(),
+});
+export type DescribedChange = Readonly<z.output<typeof changeSchema>>;
+
+export const describedStackSchema = z.object({
+  stack: z.string(),
+  changes: z.array(changeSchema).readonly(),
+  outputs: z.array(z.string()).readonly(),
+  /** What else there is to know before an apply, each a sentence. @default nothing */
+  notes: z.array(z.string()).readonly().optional(),
+});
 
 export interface DescribedStack {
   readonly stack: string;

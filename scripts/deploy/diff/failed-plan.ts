@@ -1,12 +1,13 @@
 /** Why a stack has no plan. */
 import { PROTECTED_RESOURCES, protectedResource } from "../../../constructs/guardrails/protected";
 import { RunFailed } from "../../systems/run";
+import { errorMessage } from "../../command/format";
 import type { StackOutcome } from "./report";
 import { withoutSecrets } from "./secrets";
 
 /** Why there is no plan, and which protected resources it would have destroyed. @param paths construct path and Nomad job of each address */
 export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
-  const said = error instanceof RunFailed ? plain(error.said) : error instanceof Error ? error.message : String(error);
+  const said = error instanceof RunFailed ? plain(error.said) : errorMessage(error);
   const refused = [...said.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
     ([, address]) => {
       const [type, name] = address.split(".");

@@ -47,14 +47,19 @@ function placeOf(path: readonly string[], severalTasks: boolean): Place {
     : { of: severalTasks ? `task ${task}, ` : "", key: rest };
 }
 
-type Rule = readonly [pattern: RegExp, words: (leaf: LeafChange, match: RegExpExecArray) => readonly Sentence[]];
+type Rule = readonly [
+  pattern: RegExp,
+  words: (leaf: LeafChange, match: RegExpExecArray) => string | readonly Sentence[],
+];
 
 const fromTo =
   (what: string, unit = "") =>
-  ({ before, after }: LeafChange): Sentence[] => [{ text: `${what} ${changeText(before, after)}${unit}` }];
+  ({ before, after }: LeafChange): string =>
+    `${what} ${changeText(before, after)}${unit}`;
 const time =
   (what: string) =>
-  ({ before, after }: LeafChange): Sentence[] => [{ text: `${what} ${nanoseconds(before)} to ${nanoseconds(after)}` }];
+  ({ before, after }: LeafChange): string =>
+    `${what} ${nanoseconds(before)} to ${nanoseconds(after)}`;
 const nanoseconds = (value: unknown): string =>
   typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : valueText(value);
 const nothing = (): Sentence[] => [];
@@ -66,17 +71,17 @@ const RULES: readonly Rule[] = [
   [/^Resources\/MemoryMaxMB$/, fromTo("memory limit", " MB")],
   [/^Resources\/CPU$/, fromTo("CPU", " MHz")],
   [/^Priority$/, fromTo("priority")],
-  [/^Config\/image$/, ({ before, after }) => [{ text: imageWords(before, after) }]],
+  [/^Config\/image$/, ({ before, after }) => imageWords(before, after)],
   [
     /^Config\/(args|command|entrypoint)$/,
-    ({ before, after }, [, what]) => [{ text: `${what} ${pairText(commandText(before), commandText(after))}` }],
+    ({ before, after }, [, what]) => `${what} ${pairText(commandText(before), commandText(after))}`,
   ],
-  [/^Env\/(.+)$/, ({ before, after }, [, name]) => [{ text: memberText(`environment ${name}`, before, after) }]],
+  [/^Env\/(.+)$/, ({ before, after }, [, name]) => memberText(`environment ${name}`, before, after)],
   [
     /^Templates\/(.+?)(?:\/(EmbeddedTmpl))?$/,
     ({ before, after }, [, file]) => templateWords(file, before, after).map((text) => ({ text })),
   ],
-  [/^Meta\/variables$/, () => [{ text: "the Nomad variables that it reads have changed, so it is rolled out anew" }]],
+  [/^Meta\/variables$/, () => "the Nomad variables that it reads have changed, so it is rolled out anew"],
   // People read it where the job is defined.
   [/^Meta\/rationale$/, nothing],
   [
@@ -87,11 +92,8 @@ const RULES: readonly Rule[] = [
   [/^Update\/Canary$/, fromTo("canaries")],
   [
     /^Update\/(AutoRevert|AutoPromote)$/,
-    ({ after }, [, key]) => [
-      {
-        text: `${key === "AutoRevert" ? "a failed version goes back by itself" : "healthy canaries are promoted by themselves"}: ${after === true ? "yes" : "no longer"}`,
-      },
-    ],
+    ({ after }, [, key]) =>
+      `${key === "AutoRevert" ? "a failed version goes back by itself" : "healthy canaries are promoted by themselves"}: ${after === true ? "yes" : "no longer"}`,
   ],
   [/^Constraints\/([^/]+)(?:\/(.+))?$/, (leaf, [, attribute, key]) => [constraintWords(attribute, key, leaf)]],
   [
@@ -120,40 +122,27 @@ const RULES: readonly Rule[] = [
   ],
   [
     /^Networks\/.*?(ReservedPorts|DynamicPorts)\/([^/]+)(?:\/(.+))?$/,
-    ({ before, after }, [, , label, key]) => [
-      {
-        text:
-          key === undefined
-            ? memberText(`port ${label}`, before, after, ({ Value, To }) => String(Value ?? To ?? "any"))
-            : `port ${label}: ${key === "Value" ? "number" : key === "To" ? "number in the container" : key} ${changeText(before, after)}`,
-      },
-    ],
+    ({ before, after }, [, , label, key]) =>
+      key === undefined
+        ? memberText(`port ${label}`, before, after, ({ Value, To }) => String(Value ?? To ?? "any"))
+        : `port ${label}: ${key === "Value" ? "number" : key === "To" ? "number in the container" : key} ${changeText(before, after)}`,
   ],
   [
     /^Services\/([^/]+)\/Checks\/([^/]+)(?:\/(.+))?$/,
-    (leaf, [, service, check, key]) => [
-      {
-        text:
-          key === undefined
-            ? memberText(`check "${check}" of ${service}`, leaf.before, leaf.after)
-            : `check "${check}" of ${service}: ${timed(key, leaf)}`,
-      },
-    ],
+    (leaf, [, service, check, key]) =>
+      key === undefined
+        ? memberText(`check "${check}" of ${service}`, leaf.before, leaf.after)
+        : `check "${check}" of ${service}: ${timed(key, leaf)}`,
   ],
-  [
-    /^Services\/([^/]+)$/,
-    ({ before, after }, [, service]) => [{ text: memberText(`service ${service}`, before, after) }],
-  ],
+  [/^Services\/([^/]+)$/, ({ before, after }, [, service]) => memberText(`service ${service}`, before, after)],
   [/^Vault\/Role$/, fromTo("Vault role")],
   [
     /^Vault$/,
-    ({ before }) => [
-      { text: before === undefined ? "it gets a Vault token of its own" : "it gets no Vault token any more" },
-    ],
+    ({ before }) => (before === undefined ? "it gets a Vault token of its own" : "it gets no Vault token any more"),
   ],
   [
     /^(RestartPolicy|ReschedulePolicy|Update|Migrate|Disconnect|Periodic)\/(.+)$/,
-    (leaf, [, block, key]) => [{ text: `${POLICY[block]}: ${timed(key, leaf)}` }],
+    (leaf, [, block, key]) => `${POLICY[block]}: ${timed(key, leaf)}`,
   ],
   [/^(Namespace|Type|ID|Region)$/, (leaf, [, key]) => fromTo(key === "ID" ? "job id" : key.toLowerCase())(leaf)],
 ];
@@ -181,7 +170,10 @@ function sentencesOf(leaf: LeafChange, { of, key }: Place): Sentence[] {
   const path = key.join("/");
   for (const [pattern, words] of RULES) {
     const match = pattern.exec(path);
-    if (match) return words(leaf, match).map((sentence) => ({ ...sentence, text: of + sentence.text }));
+    if (!match) continue;
+    const result = words(leaf, match);
+    const sentences = typeof result === "string" ? [{ text: result }] : result;
+    return sentences.map((sentence) => ({ ...sentence, text: of + sentence.text }));
   }
   return [{ text: `${of}${memberText(key.join("."), leaf.before, leaf.after)}` }];
 }

@@ -154,15 +154,8 @@ export function readPlan(stack: string, json: unknown): StackPlan {
 
   const changes = resources.flatMap((resource) => {
     const action = actionOf(resource);
-    return action === undefined
-      ? []
-      : [
-          changeOf(
-            resource,
-            action,
-            drift.find(({ address }) => address === resource.address),
-          ),
-        ];
+    const outside = drift.find(({ address }) => address === resource.address);
+    return action === undefined ? [] : [changeOf(resource, action, outside)];
   });
   const outputs = Object.entries(output_changes)
     .flatMap(([name, { actions }]) => (actions.every((action) => action === "no-op") ? [] : [name]))

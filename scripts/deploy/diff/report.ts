@@ -2,21 +2,33 @@
 import { gvfxFor } from "../../command/invocation";
 import { listed } from "../preview/words";
 import { pluralize } from "../../command/format";
-import type { DescribedChange, DescribedStack } from "./describe";
+import { z } from "zod";
+import { describedStackSchema, type DescribedChange, type DescribedStack } from "./describe";
 import { escaped, fenced, fitting, lengthOf, LONGEST_COMMENT } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
 
 /** What came of a stack: its plan, or why there is none. */
-export type StackOutcome =
-  | ({ readonly outcome: "planned" } & DescribedStack)
-  | {
-      readonly outcome: "failed";
-      readonly stack: string;
-      /** Terraform's own words. */
-      readonly problem: string;
-      /** Protected resources that the plan would have destroyed, and what would be lost. */
-      readonly refused: readonly { readonly what: string; readonly loss: string }[];
-    };
+const outcomeSchema = z.discriminatedUnion("outcome", [
+  describedStackSchema.extend({ outcome: z.literal("planned") }),
+  z.object({
+    outcome: z.literal("failed"),
+    stack: z.string(),
+    /** Terraform's own words. */
+    problem: z.string(),
+    /** Protected resources that the plan would have destroyed, and what would be lost. */
+    refused: z.array(z.object({ what: z.string(), loss: z.string() })).readonly(),
+  }),
+]);
+export type StackOutcome = Readonly<z.output<typeof outcomeSchema>>;
+
+/** What `gvfx diff --json` prints. */
+export const diffSchema = z.object({
+  environment: z.string(),
+  /** In the order of their dependencies. */
+  stacks: z.array(outcomeSchema).readonly(),
+  /** How many guardrails hold, 0 when nobody has counted; or what breaks one, and then nothing was planned. */
+  guardrails: z.union([z.object({ held: z.number() }), z.object({ broken: z.string() })]),
+});
 
 export interface Diff {
   readonly environment: string;
@@ -31,27 +43,16 @@ export function commentMarker(environment: string): string {
   return `<!-- gvfx diff ${environment} -->`;
 }
 
-const VERBS: Readonly<Record<PlannedAction, string>> = {
-  destroy: "destroyed",
-  replace: "replaced",
-  update: "changed",
-  create: "created",
-  forget: "let go of",
-  import: "imported",
-  move: "moved",
-  read: "read while applying",
-  record: "recorded in the state alone",
-};
-const SIGNS: Readonly<Record<PlannedAction, string>> = {
-  destroy: "-",
-  replace: "±",
-  update: "~",
-  create: "+",
-  forget: "x",
-  import: "=",
-  move: ">",
-  read: "?",
-  record: "=",
+const ACTIONS: Readonly<Record<PlannedAction, { readonly sign: string; readonly verb: string }>> = {
+  destroy: { sign: "-", verb: "destroyed" },
+  replace: { sign: "±", verb: "replaced" },
+  update: { sign: "~", verb: "changed" },
+  create: { sign: "+", verb: "created" },
+  forget: { sign: "x", verb: "let go of" },
+  import: { sign: "=", verb: "imported" },
+  move: { sign: ">", verb: "moved" },
+  read: { sign: "?", verb: "read while applying" },
+  record: { sign: "=", verb: "recorded in the state alone" },
 };
 
 /** 0: no change. 2: changes. 1: a guardrail is broken, or a stack could not be planned. As terraform plan -detailed-exitcode. */
@@ -72,7 +73,7 @@ export function dangersOf({ stacks }: Diff): string[] {
           ({ what, loss }) => `${stack.stack}: ${what} would be destroyed, and Terraform refuses it: ${loss}`,
         )
       : stack.changes.flatMap(({ what, action, danger }) =>
-          danger === undefined ? [] : [`${stack.stack}: ${what} would be ${VERBS[action]}: ${danger}`],
+          danger === undefined ? [] : [`${stack.stack}: ${what} would be ${ACTIONS[action].verb}: ${danger}`],
         ),
   );
 }
@@ -81,7 +82,7 @@ export function dangersOf({ stacks }: Diff): string[] {
 function countsOf({ changes, outputs }: DescribedStack): string {
   const counts = PLANNED_ACTIONS.flatMap((action) => {
     const n = changes.filter((change) => change.action === action).length;
-    return n === 0 ? [] : [`${n} ${VERBS[action]}`];
+    return n === 0 ? [] : [`${n} ${ACTIONS[action].verb}`];
   });
   const ofOutputs = outputs.length > 0 ? [pluralize(outputs.length, "output")] : [];
   return [...counts, ...ofOutputs].join(", ") || "no change";
@@ -116,7 +117,7 @@ export function diffText(diff: Diff): string {
             `${stack.stack}: ${countsOf(stack)}`,
             ...(stack.notes ?? []).map((note) => `  ! ${note}`),
             ...sorted(stack.changes).flatMap((change) => [
-              `  ${SIGNS[change.action]} ${change.what}${change.danger === undefined ? "" : "  !!"}`,
+              `  ${ACTIONS[change.action].sign} ${change.what}${change.danger === undefined ? "" : "  !!"}`,
               ...linesOf(change).map((line) => `      ${line}`),
             ]),
             ...(stack.outputs.length > 0 ? [`    outputs: ${listed(stack.outputs)}`] : []),
@@ -213,7 +214,7 @@ function stackLines({ changes, outputs, notes = [] }: DescribedStack): string[] 
   return [
     ...notes.map((note) => `- ⚠️ ${escaped(note)}`),
     ...sorted(changes).flatMap((change) => [
-      `- ${change.danger === undefined ? "" : "🔴 "}**${escaped(change.what)}** ${VERBS[change.action]}`,
+      `- ${change.danger === undefined ? "" : "🔴 "}**${escaped(change.what)}** ${ACTIONS[change.action].verb}`,
       ...linesOf(change).map((line) => `  - ${escaped(line)}`),
     ]),
     ...(outputs.length > 0 ? [`- outputs: ${escaped(listed(outputs))}`] : []),

@@ -1,6 +1,7 @@
 /** Words for what a job's parts hold: values, images, and templates with the secrets and variables that they read. */
 import { listed } from "../preview/words";
 import { isRecord } from "../../command/json";
+import { pluralize } from "../../command/format";
 import { withoutSecrets } from "./secrets";
 
 /** Longer ones are cut: a comment is to be read. */
@@ -143,7 +144,7 @@ function lineWords(before: string, after: string): string {
     }).length;
   };
   const [added, removed] = [extra(is, was), extra(was, is)];
-  const lines = (n: number, what: string): string => `${n} line${n === 1 ? "" : "s"} ${what}`;
+  const lines = (n: number, what: string): string => `${pluralize(n, "line")} ${what}`;
   if (added + removed === 0) return "its lines are in another order";
   return [...(added > 0 ? [lines(added, "added")] : []), ...(removed > 0 ? [lines(removed, "removed")] : [])].join(
     ", ",

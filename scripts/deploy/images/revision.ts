@@ -1,6 +1,7 @@
 /** The tag of what is built from a checkout: its commit, so a tag never means two things. */
 import { spawnSync } from "node:child_process";
 import { ProblemError } from "../../../contracts/problem";
+import { pluralize } from "../../command/format";
 
 /** @param args of git, without the folder @returns undefined when it fails @throws Error when it cannot be started */
 export type Git = (folder: string, args: readonly string[]) => string | undefined;
@@ -36,7 +37,7 @@ export function revisionTag(
     throw new ProblemError(
       "uncommitted",
       { folder, changes },
-      `${folder} has ${changes.length} change${changes.length === 1 ? "" : "s"} that no commit has, ` +
+      `${folder} has ${pluralize(changes.length, "change")} that no commit has, ` +
         `the first ${changes[0].trim()}: nobody could tell later what is in the image; commit them, or say --allow-dirty`,
     );
   return `${head}-dirty-${now.toISOString().replace(/\D/g, "").slice(0, 14)}`;

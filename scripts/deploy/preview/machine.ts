@@ -118,26 +118,17 @@ function credentialsOf(env: Environment): Credential[] {
       purpose:
         "foundation makes them: deployer-token for data-plane and app, management-token for cutover, which writes ACL policies",
     },
-    ...(env.consul.address.startsWith("https:")
-      ? [
-          {
-            anyOf: [["CONSUL_CACERT"]],
-            purpose: "file with the authority of Consul's certificate, where the system does not know it",
-          },
-        ]
-      : []),
-    ...(env.vault.address.startsWith("https:")
-      ? [
-          {
-            anyOf: [["VAULT_CACERT"]],
-            purpose: "file with the authority of Vault's certificate, where the system does not know it",
-          },
-        ]
-      : []),
+    ...caCredentials("Consul", env.consul.address),
+    ...caCredentials("Vault", env.vault.address),
     ...(env.backend.kind === "hcp"
       ? [{ anyOf: [[hostTokenVariable(env.backend.hostname)]], purpose: "every stack's state is in HCP Terraform" }]
       : []),
   ];
+}
+
+function caCredentials(service: string, address: string): Credential[] {
+  const purpose = `file with the authority of ${service}'s certificate, where the system does not know it`;
+  return address.startsWith("https:") ? [{ anyOf: [[`${service.toUpperCase()}_CACERT`]], purpose }] : [];
 }
 
 function credentialCheck(

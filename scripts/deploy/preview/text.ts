@@ -2,9 +2,8 @@
 import { byPart } from "../../../environments/documentation";
 import type { MachineReport } from "./machine";
 import type { PlatformModel } from "./model";
-import type { StackModel } from "./model/stacks";
 import { sentence, table } from "./text/table";
-import { crossingLines, digest, listed, sharedByJobs, typesText } from "./words";
+import { stackFacts, crossingLines, digest, listed, sharedByJobs, typesText } from "./words";
 import { pluralize } from "../../command/format";
 
 export interface TextOptions {
@@ -98,15 +97,6 @@ function stackLines(model: PlatformModel, width: number): string[] {
       { width, indent: 6 },
     ),
   ]);
-}
-
-function stackFacts({ resources, kept, lookups, after }: StackModel): string {
-  return [
-    pluralize(resources, "resource"),
-    ...(kept ? [`${kept} protected from destruction`] : []),
-    ...(lookups ? [pluralize(lookups, "lookup")] : []),
-    after.length ? `after ${listed(after)}` : "first",
-  ].join(", ");
 }
 
 function crossesLines(model: PlatformModel, width: number): string[] {

@@ -1,6 +1,6 @@
 /** Sentences that the terminal and the page share. */
 import type { PlatformModel } from "./model";
-import type { Crossing } from "./model/stacks";
+import { type StackModel, type Crossing } from "./model/stacks";
 import { KEPT_TOGETHER } from "./text/table";
 import { pluralize } from "../../command/format";
 
@@ -105,4 +105,13 @@ export function sharedByJobs({ jobs }: PlatformModel): SharedByJobs {
 
 function common(values: readonly string[]): string {
   return new Set(values).size === 1 ? values[0] : "";
+}
+
+export function stackFacts({ resources, kept, lookups, after }: StackModel): string {
+  return [
+    pluralize(resources, "resource"),
+    ...(kept ? [`${kept} protected from destruction`] : []),
+    ...(lookups ? [pluralize(lookups, "lookup")] : []),
+    after.length ? `after ${listed(after)}` : "first",
+  ].join(", ");
 }

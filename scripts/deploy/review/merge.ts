@@ -1,49 +1,14 @@
 /** Diffs of several jobs as one: each planned the stacks that its credentials suffice for. Pure. */
 import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { PLANNED_ACTIONS } from "../diff/plan";
-import type { Diff, StackOutcome } from "../diff/report";
-
-const changeSchema = z.object({
-  address: z.string(),
-  what: z.string(),
-  action: z.enum(PLANNED_ACTIONS),
-  danger: z.string().optional(),
-  words: z.array(z.string()),
-  effect: z.string().optional(),
-});
-const stackSchema = z.discriminatedUnion("outcome", [
-  z.object({
-    outcome: z.literal("planned"),
-    stack: z.string(),
-    changes: z.array(changeSchema),
-    outputs: z.array(z.string()),
-    notes: z.array(z.string()).optional(),
-  }),
-  z.object({
-    outcome: z.literal("failed"),
-    stack: z.string(),
-    problem: z.string(),
-    refused: z.array(z.object({ what: z.string(), loss: z.string() })),
-  }),
-]);
-const diffSchema = z.object({
-  environment: z.string(),
-  stacks: z.array(stackSchema),
-  guardrails: z.union([z.object({ held: z.number() }), z.object({ broken: z.string() })]),
-});
+import { diffSchema, type Diff, type StackOutcome } from "../diff/report";
+import { parseJson } from "../../command/json";
 
 /** @throws Error when it is not what `gvfx diff --json` prints */
 export function readDiff(text: string, from: string): Diff {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    value = undefined;
-  }
-  const parsed = diffSchema.safeParse(value);
+  const parsed = diffSchema.safeParse(parseJson(text));
   if (!parsed.success) throw new Error(`${from} is not what gvfx diff --json prints: ${z.prettifyError(parsed.error)}`);
-  return parsed.data as Diff;
+  return parsed.data;
 }
 
 export interface MergeOptions {

@@ -11,6 +11,7 @@ import { deadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-
 import { formatFailedDeployment, failedDeployment } from "../../systems/nomad/failed-deployments";
 
 export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  const run = createActionFactory(environment, io);
   return declareExitCodes(new Command("why"), { onError: EXIT.failed })
     .description(
       "say why the newest deployment of a job failed: version, allocation, events, and the check that had to pass; and which system job stays dead on a node",
@@ -22,10 +23,7 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         "Exit status: 0 when no newest deployment failed and no system job is dead, 1 when one is.",
     )
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(async ({ env, connection, write }, jobs: readonly string[]) => {
+      run(async ({ env, connection, write }, jobs: readonly string[]) => {
         const nomad = new NomadApi(connection.nomad("reader"));
         const asked = jobs.length > 0 ? jobs : jobsOf(env);
         const [deployments, deaths] = await Promise.all([

@@ -5,7 +5,7 @@ import type { HeldClaim } from "../../procedure/claims";
 import { fail, pass } from "../../command/outcome";
 import type { Checked, Figure } from "../../health/acceptance/result";
 import { within, type DrillOutcome } from "./failover";
-import { figuresOf, laneOf, watch, type Target } from "./watch";
+import { startWatch, figuresOf, laneOf, type Target } from "./watch";
 import type { DrillWorld } from "./world";
 
 const RESTARTED = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
@@ -42,12 +42,7 @@ export async function dataPlane(
       if (found !== artefact) throw new Error(found === undefined ? "it is not there" : "it is another one");
     },
   };
-  const over = new AbortController();
-  const watching = watch([reader, writer, ...world.targets], {
-    signal: AbortSignal.any([over.signal, signal]),
-    now: clock.now,
-    wait: clock.wait,
-  });
+  const watch = startWatch([reader, writer, ...world.targets], clock, signal);
   const checks: Checked[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   try {
@@ -84,9 +79,9 @@ export async function dataPlane(
       await held?.endDowntime();
     }
   } finally {
-    over.abort();
+    watch.stop();
   }
-  const watched = await watching;
+  const watched = await watch.done;
   const lost: string[] = [];
   for (const [id, content] of stored) {
     signal.throwIfAborted();

@@ -2,7 +2,8 @@
 import { JOBS } from "../../../contracts/services";
 import { fail, pass, type Outcome } from "../../command/outcome";
 import type { Checked, Figure, Lane } from "../../health/acceptance/result";
-import { figuresOf, laneOf, longestOutage, watch } from "./watch";
+import { errorMessage } from "../../command/format";
+import { catchMessage, startWatch, figuresOf, laneOf, longestOutage } from "./watch";
 import type { Copy, DrillWorld } from "./world";
 
 /** What moves: the data plane is pinned to its node, and system jobs are on both. */
@@ -19,6 +20,11 @@ export interface DrillOutcome {
   readonly checks: readonly Checked[];
   readonly figures: readonly Figure[];
   readonly lanes: readonly Lane[];
+}
+
+/** The outcome of a drill that could not start. */
+export function failPrecondition(title: string, detail: string, fix: string): DrillOutcome {
+  return { checks: [{ id: "before", title, outcome: fail(detail, fix) }], figures: [], lanes: [] };
 }
 
 /** @param signal ends the drill; closed nodes are opened again */
@@ -39,47 +45,25 @@ export async function failover(
     ...(together.length > 0 ? [`all copies run on one node of ${together.join(", ")}`] : []),
     ...(missing.length > 0 ? [`nothing runs of ${missing.join(", ")}`] : []),
     ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
-    ...(
-      await Promise.all(
-        world.targets.map(({ label, ask }) =>
-          ask(signal).then(
-            () => [],
-            (error: unknown) => [`${label}: ${error instanceof Error ? error.message : String(error)}`],
-          ),
-        ),
-      )
-    ).flat(),
   ];
+  const errors = await Promise.all(world.targets.map(({ ask }) => catchMessage(ask(signal))));
+  for (const [index, { label }] of world.targets.entries())
+    if (errors[index] !== undefined) ill.push(`${label}: ${errors[index]}`);
   if (ill.length > 0)
-    return {
-      checks: [
-        {
-          id: "before",
-          title: "all is well before",
-          outcome: fail(ill.join("; "), "mend that first, or wait: a drill needs a healthy platform"),
-        },
-      ],
-      figures: [],
-      lanes: [],
-    };
-  const over = new AbortController();
-  const watching = watch(world.targets, {
-    signal: AbortSignal.any([over.signal, signal]),
-    now: clock.now,
-    wait: clock.wait,
-  });
+    return failPrecondition(
+      "all is well before",
+      ill.join("; "),
+      "mend that first, or wait: a drill needs a healthy platform",
+    );
+  const watch = startWatch(world.targets, clock, signal);
   const checks: Checked[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   const gaps: Figure[] = [];
   try {
     const spare = appNodes.find((node) => node !== dataNode)!;
-    const acts: readonly { readonly id: string; readonly node: () => Promise<string> }[] = [
-      { id: "drained", node: () => Promise.resolve(spare) },
-      { id: "worker-node", node: async () => (await world.workerNode()) ?? spare },
-    ];
-    for (const { id, node: which } of acts) {
+    for (const id of ["drained", "worker-node"]) {
       signal.throwIfAborted();
-      const node = await which();
+      const node = id === "drained" ? spare : ((await world.workerNode()) ?? spare);
       const [from, since] = [clock.now() - began, clock.wall()];
       say(`${node}: emptied`);
       const outcome = await emptied(world, node, signal);
@@ -104,9 +88,9 @@ export async function failover(
   } finally {
     // Also after a failure: a node that stays closed goes unnoticed until the other one is lost.
     for (const node of appNodes) await world.open(node).catch(() => undefined);
-    over.abort();
+    watch.stop();
   }
-  const watched = await watching;
+  const watched = await watch.done;
   const failed = watched.flatMap(({ label, samples }) =>
     samples.filter(({ failure }) => failure !== undefined).map(({ failure }) => `${label}: ${failure}`),
   );
@@ -208,7 +192,7 @@ export async function within(
   const began = clock.now();
   for (;;) {
     signal.throwIfAborted();
-    const found = await problems().catch((error: unknown) => [error instanceof Error ? error.message : String(error)]);
+    const found = await problems().catch((error: unknown) => [errorMessage(error)]);
     const took = clock.now() - began;
     if (found.length === 0) return pass(`${(took / 1_000).toFixed(1)} s`);
     if (took >= ms) return fail(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");

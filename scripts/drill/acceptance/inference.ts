@@ -4,8 +4,8 @@
  */
 import { fail, pass } from "../../command/outcome";
 import type { Checked } from "../../health/acceptance/result";
-import { within, type DrillOutcome } from "./failover";
-import { figuresOf, laneOf, longestOutage, watch, type Target } from "./watch";
+import { failPrecondition, within, type DrillOutcome } from "./failover";
+import { catchMessage, startWatch, figuresOf, laneOf, longestOutage, type Target } from "./watch";
 import type { DrillWorld } from "./world";
 import { JOBS } from "../../../contracts/services";
 
@@ -40,54 +40,25 @@ export async function inference(
   const lost = appNodes.find((node) => node !== dataNode)!;
   const before = (await world.copies()).filter(({ job }) => job === JOBS.rlService);
   if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
-    return {
-      checks: [
-        {
-          id: "before",
-          title: "a copy of the RL service on each app node",
-          outcome: fail(
-            `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
-            before.length < 2
-              ? `see why one of its copies does not run: gvfx why ${JOBS.rlService}`
-              : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
-          ),
-        },
-      ],
-      figures: [],
-      lanes: [],
-    };
+    return failPrecondition(
+      "a copy of the RL service on each app node",
+      `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
+      before.length < 2
+        ? `see why one of its copies does not run: gvfx why ${JOBS.rlService}`
+        : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
+    );
   const inferences: Target = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
   // The first one needs a model, whose training must not be among those that count.
-  const unable = await world.infer(dataNode).then(
-    () => undefined,
-    (error: unknown) => (error instanceof Error ? error.message : String(error)),
-  );
+  const unable = await catchMessage(world.infer(dataNode));
   if (unable !== undefined)
-    return {
-      checks: [
-        { id: "before", title: "the RL service infers", outcome: fail(unable, `see why: gvfx why ${JOBS.rlService}`) },
-      ],
-      figures: [],
-      lanes: [],
-    };
+    return failPrecondition("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
   // Two at once go to two copies: the gateway gives a call to the copy with fewer. Nothing else is asked meanwhile.
   const trainings: Promise<string | undefined>[] = [];
   for (let n = 0; n < 2; n++) {
-    trainings.push(
-      world.train(dataNode).then(
-        () => undefined,
-        (error: unknown) => (error instanceof Error ? error.message : String(error)),
-      ),
-    );
+    trainings.push(catchMessage(world.train(dataNode)));
     await clock.wait(APART_MS);
   }
-  const over = new AbortController();
-  const watching = watch([inferences], {
-    everyMs: 100,
-    signal: AbortSignal.any([over.signal, signal]),
-    now: clock.now,
-    wait: clock.wait,
-  });
+  const watch = startWatch([inferences], clock, signal, 100);
   const checks: Checked[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   try {
@@ -128,9 +99,9 @@ export async function inference(
     });
   } finally {
     await world.heal(lost).catch(() => undefined);
-    over.abort();
+    watch.stop();
   }
-  const [watched] = await watching;
+  const [watched] = await watch.done;
   const outage = longestOutage(watched);
   const bad = watched.samples.filter(({ failure }) => failure !== undefined);
   checks.push({

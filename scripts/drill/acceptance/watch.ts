@@ -1,5 +1,6 @@
 /** Asks several things again and again, and keeps when each answered: what users would have seen while something was broken. */
 import type { Figure, Lane } from "../../health/acceptance/result";
+import { errorMessage } from "../../command/format";
 
 export interface Target {
   /** "api by server-1". */
@@ -21,38 +22,35 @@ export interface Watched {
   readonly samples: readonly Sample[];
 }
 
-export interface WatchOptions {
-  /** Milliseconds between two questions to one target, when it answers in time. @default 250 */
-  readonly everyMs?: number;
-  /** Ends the watch. */
-  readonly signal: AbortSignal;
-  /** Milliseconds of a clock that only goes forward. */
-  readonly now: () => number;
-  readonly wait: (ms: number) => Promise<void>;
+/** @returns the error's message; undefined on success */
+export function catchMessage(work: Promise<unknown>): Promise<string | undefined> {
+  return work.then(() => undefined, errorMessage);
 }
 
-/** Until the signal; what is asked then is waited for. */
-export async function watch(
+/**
+ * Probes each target until `signal` aborts or `stop` is called. `done` waits for probes in flight.
+ * @param everyMs between two probes of a target that answers in time
+ */
+export function startWatch(
   targets: readonly Target[],
-  { everyMs = 250, signal, now, wait }: WatchOptions,
-): Promise<Watched[]> {
+  { now, wait }: { now(): number; wait(ms: number): Promise<void> },
+  signal: AbortSignal,
+  everyMs = 250,
+) {
   const began = now();
+  const stopped = new AbortController();
   const never = new AbortController().signal;
-  return Promise.all(
-    targets.map(async ({ label, ask }) => {
-      const samples: Sample[] = [];
-      while (!signal.aborted) {
-        const at = now() - began;
-        const failure = await ask(never).then(
-          () => undefined,
-          (error: unknown) => (error instanceof Error ? error.message : String(error)),
-        );
-        samples.push({ at, tookMs: now() - began - at, failure });
-        await wait(Math.max(0, everyMs - samples.at(-1)!.tookMs));
-      }
-      return { label, samples };
-    }),
-  );
+  const probe = async ({ label, ask }: Target): Promise<Watched> => {
+    const samples: Sample[] = [];
+    while (!signal.aborted && !stopped.signal.aborted) {
+      const at = now() - began;
+      const failure = await catchMessage(ask(never));
+      samples.push({ at, tookMs: now() - began - at, failure });
+      await wait(Math.max(0, everyMs - samples.at(-1)!.tookMs));
+    }
+    return { label, samples };
+  };
+  return { done: Promise.all(targets.map(probe)), stop: () => stopped.abort() };
 }
 
 /** Longest time from an answer to the next one with a failure in between: 0 when none failed. Milliseconds. */

@@ -6,6 +6,7 @@ import type { ActionFactory } from "../../systems/command-context";
 import { formatTable } from "../../command/format";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection, ProbeHost } from "../../systems/connection";
+import { groupBy } from "../../command/collections";
 import { attemptsOf, type Attempt } from "./attempts";
 import { reachedFrom } from "./connections";
 
@@ -88,11 +89,8 @@ async function reachedBy(looks: readonly Look[], signal: AbortSignal): Promise<R
 
 function told(all: readonly Seen[], wrong: readonly Seen[]): string {
   const reached = all.filter((it) => it.reached);
-  const pairs = new Map(reached.map(({ from, to }) => [`${from} ${to}`, { from, to }]));
-  const ways = [...pairs.values()].map(({ from, to }) => {
-    const ports = reached.filter((it) => it.from === from && it.to === to).map(({ port }) => port);
-    return [from, to, ports.join(" ")];
-  });
+  const pairs = groupBy(reached, ({ from, to }) => `${from} ${to}`);
+  const ways = [...pairs.values()].map((pair) => [pair[0].from, pair[0].to, pair.map(({ port }) => port).join(" ")]);
   const verdict =
     wrong.length === 0
       ? `All ${all.length} connections went as the policy says.`

@@ -73,7 +73,7 @@ function lowestRow(
   return [];
 }
 
-function covers(one: Taken, other: Taken): boolean {
+function covers(one: Pick<Taken, "left" | "right">, other: Pick<Taken, "left" | "right">): boolean {
   return one.left < other.right + AIR && other.left < one.right + AIR;
 }
 
@@ -102,39 +102,14 @@ export function dimensionTexts(dimensions: readonly Dimension[]): (PlacedDimensi
   const taken: { left: number; right: number }[] = [];
   return dimensions.map(({ from, to, text }) => {
     const width = textWidth(text, "detail");
-    const middle = (from + to) / 2;
-    const choices: (PlacedDimension & { left: number; right: number })[] = [
-      ...((to - from) * LEAST_WIDTH >= width + 2 * AIR + 8
-        ? [
-            {
-              at: middle,
-              shift: 0,
-              anchor: "middle" as const,
-              left: middle * LEAST_WIDTH - width / 2,
-              right: middle * LEAST_WIDTH + width / 2,
-            },
-          ]
-        : []),
-      {
-        at: to,
-        shift: BESIDE,
-        anchor: "start",
-        left: to * LEAST_WIDTH + BESIDE,
-        right: to * LEAST_WIDTH + BESIDE + width,
-      },
-      {
-        at: from,
-        shift: -BESIDE,
-        anchor: "end",
-        left: from * LEAST_WIDTH - BESIDE - width,
-        right: from * LEAST_WIDTH - BESIDE,
-      },
-    ];
+    const place = (at: number, shift: number, anchor: Anchor) => {
+      const left = at * LEAST_WIDTH + shift - { start: 0, middle: width / 2, end: width }[anchor];
+      return { at, shift, anchor, left, right: left + width };
+    };
+    const choices = [place(to, BESIDE, "start"), place(from, -BESIDE, "end")];
+    if ((to - from) * LEAST_WIDTH >= width + 2 * AIR + 8) choices.unshift(place((from + to) / 2, 0, "middle"));
     const chosen = choices.find(
-      ({ left, right }) =>
-        left >= 0 &&
-        right <= LEAST_WIDTH &&
-        !taken.some((other) => left < other.right + AIR && other.left < right + AIR),
+      (choice) => choice.left >= 0 && choice.right <= LEAST_WIDTH && !taken.some((other) => covers(choice, other)),
     );
     if (!chosen) return undefined;
     taken.push(chosen);

@@ -1,6 +1,8 @@
 /** How fast a side answers, as ratios to a baseline that was measured before, on legacy say: figures of two machines compare, those of a number on paper do not. */
 import { z } from "zod";
 import { fail, inconclusive, pass } from "../../command/outcome";
+import { pluralize } from "../../command/format";
+import { percentile } from "../../command/collections";
 import type { Performed } from "./perform";
 import type { Checked, Figure } from "./result";
 
@@ -72,21 +74,15 @@ export async function measure(
     };
     const began = now();
     await Promise.all(Array.from({ length: concurrency }, asker));
-    const sorted = took.sort((a, b) => a - b);
     measured.push({
       id,
-      p50: percentile(sorted, 50),
-      p95: percentile(sorted, 95),
+      p50: percentile(took, 50),
+      p95: percentile(took, 95),
       perSecond: (took.length / Math.max(1, now() - began)) * 1_000,
       failed,
     });
   }
   return measured;
-}
-
-/** Nearest rank. @param sorted ascending. @returns 0 of none */
-export function percentile(sorted: readonly number[], percent: number): number {
-  return sorted[Math.max(0, Math.ceil((sorted.length * percent) / 100) - 1)] ?? 0;
 }
 
 /** @param atMostRatio of the 95th percentile to the baseline's: more fails */
@@ -116,7 +112,7 @@ export function compared(
         atMost: atMostRatio,
       });
     const outcome = () => {
-      if (failed > 0) return fail(`${failed} request${failed === 1 ? "" : "s"} failed`, "see why: gvfx smoke");
+      if (failed > 0) return fail(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
       if (ratio === undefined) return inconclusive("there is no baseline of it", record);
       return ratio <= atMostRatio
         ? pass(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)

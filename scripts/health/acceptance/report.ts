@@ -6,10 +6,9 @@ import { documentPage } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { STYLE as BASE } from "../../deploy/preview/page/style";
 import { dataTable } from "../../deploy/preview/page/table";
+import { pluralize } from "../../command/format";
+import { formatVerdict } from "../../command/verdict";
 import type { AcceptanceResult, Figure, Lane } from "./result";
-
-const MARKS: Readonly<Record<Verdict, string>> = { pass: "✓ pass", fail: "✗ fail", inconclusive: "? inconclusive" };
-const MARK_WIDTH = Math.max(...Object.values(MARKS).map((text) => text.length));
 
 export function textAcceptance({ name, environment, checks, figures }: AcceptanceResult): string {
   const width = Math.max(0, ...checks.map(({ title }) => title.length), ...figures.map(({ title }) => title.length));
@@ -18,12 +17,12 @@ export function textAcceptance({ name, environment, checks, figures }: Acceptanc
     ...(alarm ? [alarm.outcome.detail] : []),
     `gvfx ${name}: environment ${environment}`,
     ...checks.flatMap(({ title, outcome }) => [
-      `  ${MARKS[outcome.verdict].padEnd(MARK_WIDTH)}  ${title.padEnd(width)}  ${outcome.detail}`,
+      `  ${formatVerdict(outcome.verdict)}  ${title.padEnd(width)}  ${outcome.detail}`,
       ...(outcome.verdict === "pass" ? [] : [`      mend: ${outcome.mend}`]),
     ]),
     ...figures.map(
       (figure) =>
-        `  ${(figurePasses(figure) ? "" : MARKS.fail).padEnd(MARK_WIDTH)}  ${figure.title.padEnd(width)}  ${figureText(figure)}`,
+        `  ${formatVerdict(figurePasses(figure) ? undefined : "fail")}  ${figure.title.padEnd(width)}  ${figureText(figure)}`,
     ),
     summary(checks),
   ].join("\n");
@@ -33,7 +32,7 @@ function summary(checks: AcceptanceResult["checks"]): string {
   const count = (verdict: Verdict): number => checks.filter(({ outcome }) => outcome.verdict === verdict).length;
   const [failed, unknown] = [count("fail"), count("inconclusive")];
   return [
-    `${count("pass")} of ${checks.length} check${checks.length === 1 ? "" : "s"} passed`,
+    `${count("pass")} of ${pluralize(checks.length, "check")} passed`,
     ...(failed > 0 ? [`${failed} failed`] : []),
     ...(unknown > 0 ? [`${unknown} could not be judged`] : []),
   ].join(", ");

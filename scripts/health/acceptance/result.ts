@@ -1,6 +1,8 @@
 /** What every acceptance command comes to: checks with a verdict each, figures, and who ran when. */
 import { setMaxListeners } from "node:events";
 import { inconclusive, pass, type Outcome, type Verdict } from "../../command/outcome";
+import { errorMessage } from "../../command/format";
+import { worstVerdict } from "../../command/verdict";
 
 export interface AcceptanceCheck {
   /** Unique within its command, for programs that read the JSON. */
@@ -46,28 +48,15 @@ export interface AcceptanceResult {
   readonly lanes: readonly Lane[];
 }
 
-/** Fail before inconclusive before pass. Nothing looked at is no success. */
-export function verdictOf(checks: readonly Checked[]): Verdict {
-  const has = (verdict: Verdict): boolean => checks.some(({ outcome }) => outcome.verdict === verdict);
-  if (has("fail")) return "fail";
-  return checks.length === 0 || has("inconclusive") ? "inconclusive" : "pass";
+export function verdictOf(checks: readonly Pick<Checked, "outcome">[]): Verdict {
+  return worstVerdict(checks.map(({ outcome }) => outcome.verdict));
 }
 
-/** All at once, in their order. What throws could not be judged. @param onChecked told as each ends */
-export async function runAcceptance(
-  checks: readonly AcceptanceCheck[],
-  signal: AbortSignal,
-  onChecked: (checked: Checked) => void = () => undefined,
-): Promise<Checked[]> {
+/** All at once, in their order. What throws could not be judged. */
+export async function runAcceptance(checks: readonly AcceptanceCheck[], signal: AbortSignal): Promise<Checked[]> {
   // Every request of every check listens; there are many, and each ends.
   setMaxListeners(0, signal);
-  return Promise.all(
-    checks.map(async ({ id, title, run }) => {
-      const checked = { id, title, outcome: await outcomeOf(run, signal) };
-      onChecked(checked);
-      return checked;
-    }),
-  );
+  return Promise.all(checks.map(async ({ id, title, run }) => ({ id, title, outcome: await outcomeOf(run, signal) })));
 }
 
 async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Promise<Outcome> {
@@ -75,7 +64,7 @@ async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Prom
     return await run(signal);
   } catch (error) {
     return inconclusive(
-      `could not be judged: ${error instanceof Error ? error.message : String(error)}`,
+      `could not be judged: ${errorMessage(error)}`,
       signal.aborted ? "run it again: it was interrupted" : "mend the way there, and run it again",
     );
   }
@@ -100,7 +89,7 @@ export function foldChecks(checks: readonly Checked[], again: string): Outcome {
 }
 
 /** The first few, and how many more there are. */
-export function listed(sentences: readonly string[], most = MOST_LISTED): string {
-  const more = sentences.length - most;
-  return `${sentences.slice(0, most).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
+export function listed(sentences: readonly string[]): string {
+  const more = sentences.length - MOST_LISTED;
+  return `${sentences.slice(0, MOST_LISTED).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
 }

@@ -34,6 +34,7 @@ const REQUEST = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_POR
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
   const alerts = new Command("alerts").description("check that alerts reach you");
+  const run = createActionFactory(environment, io);
   alerts
     .command("test")
     .description("have the guardian send a critical test alert and a heartbeat")
@@ -45,10 +46,7 @@ NOMAD_TOKEN (the reader's is enough) finds the guardian; the SSH agent's key ope
 Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test could not run.`,
     )
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(async ({ env, connection, printResult }) => {
+      run(async ({ env, connection, printResult }) => {
         const gvfx = gvfxFor(env.name);
         const [task] = runningTasks(await nomad(connection).allocations(), env.nodes, JOBS.guardian);
         if (!task)

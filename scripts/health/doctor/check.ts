@@ -20,3 +20,6 @@ export interface NotChecked {
   /** How to check it by hand. */
   readonly how: string;
 }
+
+/** The fix for anything that only root can see on a node. */
+export const GRANT_SUDO = "Give the login sudo without a password (see the check login)";

@@ -7,6 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { verdictOf } from "../acceptance/result";
 import type { Check } from "./check";
 import { fail } from "../../command/outcome";
 import { consulChecks } from "./checks/consul";
@@ -22,7 +23,7 @@ import { secretsOf, withoutCredentials } from "../../systems/credentials";
 import { notChecked } from "./not-checked";
 import { NO_PROGRESS, terminalProgress } from "./progress";
 import { EXIT_CODES, jsonReport, redacted, textReport } from "./report";
-import { bounded, runChecks, worst } from "./runner";
+import { bounded, runChecks } from "./runner";
 
 /** Long enough for a node that is slow to log in to and slow to write; a person still waits for it. */
 const RUN_LIMIT = Duration.seconds(60);
@@ -109,7 +110,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
           await progress.done();
           const results = seen.map((result) => redacted(result, secretsOf(credentials)));
           write((json ? jsonReport : textReport)(env.name, results, nowhere ? [] : notChecked(env)));
-          return signal.aborted ? EXIT.interrupted : EXIT_CODES[worst(results)];
+          return signal.aborted ? EXIT.interrupted : EXIT_CODES[verdictOf(results)];
         } finally {
           run.release();
         }

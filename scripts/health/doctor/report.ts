@@ -1,23 +1,19 @@
 /** Results for people and for programs. */
+import { verdictOf } from "../acceptance/result";
+import { groupBy } from "../../command/collections";
+import { formatVerdict } from "../../command/verdict";
 import type { NotChecked } from "./check";
 import type { Verdict } from "../../command/outcome";
-import { worst, type Result } from "./runner";
+import { type Result } from "./runner";
 
-const MARKS: Readonly<Record<Verdict, string>> = { pass: "✓ pass", fail: "✗ fail", inconclusive: "? inconclusive" };
 /** 2 is the shell's own for a wrong call. */
 export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
 
 /** One line a check, grouped by target; below those that did not pass, how to mend them, once for neighbours that are mended alike. */
 export function textReport(environment: string, results: readonly Result[], notChecked: readonly NotChecked[]): string {
   const width = Math.max(0, ...results.map(({ check }) => check.title.length));
-  const lines = targetsOf(results).flatMap((target) => [
-    "",
-    target,
-    ...targetLines(
-      results.filter(({ check }) => check.target === target),
-      width,
-    ),
-  ]);
+  const byTarget = groupBy(results, ({ check }) => check.target);
+  const lines = [...byTarget].flatMap(([target, own]) => ["", target, ...targetLines(own, width)]);
   const rest = notChecked.flatMap(({ title, why, how }) => [`  – not checked  ${title}: ${why}`, `      look: ${how}`]);
   return [
     `gvfx doctor: environment ${environment}`,
@@ -29,21 +25,15 @@ export function textReport(environment: string, results: readonly Result[], notC
   ].join("\n");
 }
 
-const MARK_WIDTH = Math.max(...Object.values(MARKS).map((text) => text.length));
-
 function targetLines(results: readonly Result[], width: number): string[] {
   const mendOf = (result: Result | undefined): string | undefined =>
     result && result.outcome.verdict !== "pass" ? result.outcome.mend : undefined;
   return results.flatMap((result, i) => {
     const { check, outcome } = result;
     const mend = mendOf(result);
-    const line = `  ${MARKS[outcome.verdict].padEnd(MARK_WIDTH)}  ${check.title.padEnd(width)}  ${outcome.detail}`;
+    const line = `  ${formatVerdict(outcome.verdict)}  ${check.title.padEnd(width)}  ${outcome.detail}`;
     return mend !== undefined && mend !== mendOf(results[i + 1]) ? [line, `      mend: ${mend}`] : [line];
   });
-}
-
-export function targetsOf(results: readonly Pick<Result, "check">[]): string[] {
-  return [...new Set(results.map(({ check }) => check.target))];
 }
 
 function summary(results: readonly Result[]): string {
@@ -52,7 +42,7 @@ function summary(results: readonly Result[]): string {
     pass: "everything answers as the environment says",
     fail: "mend what failed before foundation is deployed",
     inconclusive: "nothing failed, but not everything was seen",
-  }[worst(results)];
+  }[verdictOf(results)];
   return `${results.length} checks: ${pass} passed, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
 }
 
@@ -69,7 +59,7 @@ export function jsonReport(environment: string, results: readonly Result[], notC
     needs,
     ...outcome,
   }));
-  return `${JSON.stringify({ environment, verdict: worst(results), counts: counts(results), checks, notChecked }, undefined, 2)}\n`;
+  return `${JSON.stringify({ environment, verdict: verdictOf(results), counts: counts(results), checks, notChecked }, undefined, 2)}\n`;
 }
 
 /**

@@ -1,8 +1,9 @@
 /** Runs every check at once, within a bound. */
 import { setMaxListeners } from "node:events";
 import type { Duration } from "../../../contracts/units";
+import { errorMessage } from "../../command/format";
 import type { Check } from "./check";
-import { inconclusive, type Outcome, type Verdict } from "../../command/outcome";
+import { inconclusive, type Outcome } from "../../command/outcome";
 import type { DoctorContext } from "./context";
 
 export interface Result {
@@ -51,16 +52,10 @@ async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome>
     return await check.run(context);
   } catch (error) {
     return inconclusive(
-      `could not be judged: ${error instanceof Error ? error.message : String(error)}`,
+      `could not be judged: ${errorMessage(error)}`,
       "Look at it by hand; this is a fault of gvfx doctor",
     );
   }
-}
-
-/** Fail before inconclusive before pass. */
-export function worst(results: readonly Result[]): Verdict {
-  const has = (verdict: Verdict): boolean => results.some(({ outcome }) => outcome.verdict === verdict);
-  return has("fail") ? "fail" : has("inconclusive") ? "inconclusive" : "pass";
 }
 
 /** A signal that aborts after `limit`, or with another signal. `release` aborts it too, which ends requests that checks left open. */

@@ -1,5 +1,6 @@
 /** Past events, from what Nomad still knows: nodes that were away, jobs without a running copy, and deploys. Pure. */
 import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
+import { groupBy } from "../../command/collections";
 
 export interface HistoryEvent {
   /** Milliseconds since 1970. */
@@ -31,12 +32,8 @@ export function listEvents(past: NomadHistory, since: number, now: number): Hist
       lasting(name, "closed", span, now),
     ),
   ]);
-  const jobs = [...new Set(past.allocations.map(({ job }) => job))].flatMap((job) =>
-    gapsOf(
-      past.allocations.filter((it) => it.job === job),
-      away,
-      now,
-    ).map((gap): HistoryEvent => ({
+  const jobs = [...groupBy(past.allocations, ({ job }) => job)].flatMap(([job, allocations]) =>
+    gapsOf(allocations, away, now).map((gap): HistoryEvent => ({
       ...lasting(job, "nothing ran", gap, now),
       ...(gap.then ? { then: gap.then } : {}),
     })),

@@ -10,10 +10,8 @@ import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
 import { jobLogs } from "./job-logs";
-import { lineCount } from "./options";
+import { LOG_UNITS, lineCount } from "./options";
 import { chosen, jobNamed, runningTasks } from "./tasks";
-
-const UNITS = ["nomad", "consul", "docker", "ssh"] as const;
 
 export interface InsideDependencies extends CommandIo {
   /** @default whether standard input and output are a terminal */
@@ -53,7 +51,7 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
     .argument("<job|node>", "for example gvfx-api, server-1")
     .option("-f, --follow", "keep printing new lines", false)
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(lineCount).default(100))
-    .addOption(new Option("--unit <unit>", "of a node").choices(UNITS).default("nomad"))
+    .addOption(new Option("--unit <unit>", "of a node").choices(LOG_UNITS).default("nomad"))
     .addHelpText("after", CREDENTIALS)
     .action(
       run(

@@ -7,14 +7,10 @@ import type { OpenOptions } from "../../systems/connection";
 import { formatEndpoints } from "../../systems/connect";
 
 export function openCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  const run = createActionFactory(environment, io);
   return new Command("open")
     .description("URLs of the frontend, the APIs and the clusters' pages, and where the token of each is")
     .option("--tokens", "of a lab: show the tokens too", false)
     .option("--env", "print shell exports instead, for nomad, consul and vault; a lab's hold its tokens", false)
-    .action(
-      createActionFactory(
-        environment,
-        io,
-      )(({ env, write }, options: OpenOptions) => write(formatEndpoints(env, options))),
-    );
+    .action(run(({ env, write }, options: OpenOptions) => write(formatEndpoints(env, options))));
 }

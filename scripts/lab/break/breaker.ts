@@ -5,7 +5,8 @@ import { nomadServers, type Machine } from "../../systems/lab/machines";
 import type { ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../health/inside/tasks";
-import { Ledger, sameFault, type Broken, type Fault } from "./ledger";
+import { groupBy } from "../../command/collections";
+import { FAULTS, Ledger, sameFault, type Broken, type Fault } from "./ledger";
 import { isMembership, MEMBERSHIP, type MembershipFault } from "./membership";
 import { NetworkNamespaces, type NetworkNamespacesProps } from "./namespaces";
 import {
@@ -158,16 +159,11 @@ export class Breaker {
             (entry.group !== undefined && known.has(entry.group)) ||
             known.has(this.machineName(entry.container)),
       );
-    const byContainer = new Map<string, Broken[]>();
-    for (const entry of chosen)
-      byContainer.set(entry.within ?? entry.container, [
-        ...(byContainer.get(entry.within ?? entry.container) ?? []),
-        entry,
-      ]);
+    const byContainer = groupBy(chosen, (entry) => entry.within ?? entry.container);
     const results = await Promise.allSettled(
       [...byContainer.values()].map(async (list) => {
         // A machine must run before anything in it can be healed.
-        for (const entry of [...list].sort((a, b) => ORDER.indexOf(a.fault) - ORDER.indexOf(b.fault))) {
+        for (const entry of [...list].sort((a, b) => FAULTS.indexOf(a.fault) - FAULTS.indexOf(b.fault))) {
           await this.undo(entry);
           await this.ledger.remove(entry);
           tell(`${entry.name}: ${HEALED[entry.fault]}`);
@@ -184,6 +180,10 @@ export class Breaker {
     return chosen;
   }
 
+  private serverNames(): string[] {
+    return nomadServers(this.props.machines).map(({ name }) => name);
+  }
+
   private machineName(container: string): string {
     return this.props.machines.find((machine) => machine.container === container)?.name ?? container;
   }
@@ -194,11 +194,7 @@ export class Breaker {
     if (action !== "partition")
       throw new Error(
         `${NOMAD_SERVERS} can only be partitioned (from each other, so there is no quorum): ` +
-          `the servers share their machines with clients and tasks. Machines: ${action} ${nomadServers(
-            this.props.machines,
-          )
-            .map(({ name }) => name)
-            .join(" ")}`,
+          `the servers share their machines with clients and tasks. Machines: ${action} ${this.serverNames().join(" ")}`,
       );
     const servers = nomadServers(this.props.machines);
     return servers.map((machine) =>
@@ -231,34 +227,35 @@ export class Breaker {
           : undefined;
     if (agent && role !== "node" && (role !== "witness" || action === "crash-engine"))
       throw new Error(
-        `${name} runs no ${agent}, so ${action} means nothing there; machines that do: ${nomadServers(
-          this.props.machines,
-        )
-          .map((it) => it.name)
-          .join(", ")}`,
+        `${name} runs no ${agent}, so ${action} means nothing there; machines that do: ${this.serverNames().join(", ")}`,
       );
-    const docker = (verb: string) => async (): Promise<void> => void (await engine.text([verb, container]));
+    const docker =
+      (verb: string, ...args: string[]) =>
+      async (): Promise<void> =>
+        void (await engine.text([verb, container, ...args]));
+    const lasting = (fault: Fault, title: string, act: () => Promise<void>): Deed =>
+      this.lasting(fault, name, container, options, `${name}: ${title}`, act);
     switch (action) {
       case "restart":
         return { title: `${name}: restarted`, act: docker("restart") };
       case "stop":
-        return this.lasting("stop", name, container, options, `${name}: stopped`, docker("stop"));
+        return lasting(action, "stopped", docker("stop"));
       case "kill":
-        return this.lasting("kill", name, container, options, `${name}: killed`, docker("kill"));
+        return lasting(action, "killed", docker("kill"));
       case "pause":
-        return this.lasting("pause", name, container, options, `${name}: paused`, () => this.freeze(container));
+        return lasting(action, "paused", () => this.freeze(container));
       case "partition":
-        return this.lasting("partition", name, container, options, `${name}: cut off from the network`, () =>
+        return lasting(action, "cut off from the network", () =>
           this.namespaces.run(container, (network) =>
             partitionScript(this.props.operator ? { ...network, gateway: this.props.operator.container } : network),
           ),
         );
       case "cut-consul":
-        return this.lasting("cut-consul", name, container, options, `${name}: cut off from Consul`, () =>
+        return lasting(action, "cut off from Consul", () =>
           this.namespaces.run(container, (network) => cutScript(this.tailnet(machine, network), "consul")),
         );
       case "cut-nomad":
-        return this.lasting("cut-nomad", name, container, options, `${name}: cut off from Nomad`, () =>
+        return lasting(action, "cut off from Nomad", () =>
           this.namespaces.run(container, (network) => cutScript(this.tailnet(machine, network), "nomad")),
         );
       case "crash-consul":
@@ -266,39 +263,22 @@ export class Breaker {
       case "crash-nomad": {
         const [unit, ...others] = CRASHED[action];
         // systemd would start it again two seconds later; containers live on.
-        return this.lasting(
-          action,
-          name,
-          container,
-          options,
-          `${name}: ${agent} killed, and not started again`,
-          async () =>
-            void (await engine.text([
-              "exec",
-              container,
-              "sh",
-              "-c",
-              `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`,
-            ])),
-        );
+        const script = `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`;
+        return lasting(action, `${agent} killed, and not started again`, docker("exec", "sh", "-c", script));
       }
       case "relay-only":
       case "small-packets": {
         this.tailnetControl(action);
         const script = action === "relay-only" ? relayScript : smallPacketsScript;
-        return this.lasting(action, name, container, options, `${name}: ${BROKEN[action]}`, () =>
-          this.namespaces.run(container, script),
-        );
+        return lasting(action, BROKEN[action], () => this.namespaces.run(container, script));
       }
       case "expire-key":
       case "untag":
         this.tailnetControl(action);
-        return this.lasting(action, name, container, options, `${name}: ${BROKEN[action]}`, () =>
-          this.membership(action, name, "break"),
-        );
+        return lasting(action, BROKEN[action], () => this.membership(action, name, "break"));
       case "slow": {
         const delay = options.delay ?? DEFAULT_DELAY;
-        return this.lasting("slow", name, container, options, `${name}: slowed by ${delay}`, () =>
+        return lasting(action, `slowed by ${delay}`, () =>
           this.namespaces.run(container, (network) => slowScript(network, delay)),
         );
       }
@@ -426,24 +406,6 @@ export class Breaker {
   }
 }
 
-const ORDER: readonly Fault[] = [
-  "stop",
-  "kill",
-  "pause",
-  "partition",
-  "quorum",
-  "cut-consul",
-  "cut-nomad",
-  "slow",
-  "relay-only",
-  "small-packets",
-  "expire-key",
-  "untag",
-  "crash-engine",
-  "crash-consul",
-  "crash-nomad",
-  "task-pause",
-];
 /** The unit whose process is killed, and what would start it again. */
 const CRASHED = {
   "crash-consul": ["consul"],

@@ -99,15 +99,13 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
 
 export function registerHeal(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
   const { breaker = labBreaker } = io;
+  const run = createActionFactory(environment, io);
   lab
     .command("heal")
     .description("undo the faults of break: all of them, or those of the given names")
     .argument("[name...]", "names as given to break")
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(async ({ env, write }, names: string[]) => {
+      run(async ({ env, write }, names: string[]) => {
         const faults = breaker(env, requireLab(env));
         const healed = await faults.heal(names.length > 0 ? { names } : {}, write);
         const left = faults.ledger.read();

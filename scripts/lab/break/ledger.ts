@@ -7,24 +7,24 @@ import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
 import { LARGEST_PACKET } from "./network";
 
-/** Faults that last until they are healed. */
+/** Faults that last until they are healed, in the order of healing. */
 export const FAULTS = [
   "stop",
   "kill",
   "pause",
   "partition",
   "quorum",
-  "slow",
-  "task-pause",
   "cut-consul",
   "cut-nomad",
-  "crash-consul",
-  "crash-nomad",
-  "crash-engine",
+  "slow",
   "relay-only",
   "small-packets",
   "expire-key",
   "untag",
+  "crash-engine",
+  "crash-consul",
+  "crash-nomad",
+  "task-pause",
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 

@@ -1,4 +1,5 @@
 /** Counts what became of the requests of a load: pure, so what is claimed of a deploy can be tested. */
+import { percentile } from "../../command/collections";
 
 export type FailureKind = "connection" | "timeout" | "status";
 
@@ -101,11 +102,6 @@ export class Tally {
       })),
     };
   }
-}
-
-/** Nearest rank: a value that was really measured. @param sorted ascending, not empty */
-export function percentile(sorted: readonly number[], percent: number): number {
-  return sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)];
 }
 
 export function textResult(result: LoadResult): string {

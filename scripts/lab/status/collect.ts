@@ -15,16 +15,15 @@ export interface StatusSources {
   readonly engine?: Engine;
   /** @default .gvfx/lab/broken.json */
   readonly ledger?: Ledger;
-  /** @default whether there is a state */
-  readonly isUp?: boolean;
 }
 
 /** @throws EngineError when no engine answers */
 export async function collectStatus(
   env: Environment,
   lab: Lab,
-  { engine = new Engine(), ledger = new Ledger(), isUp = stackOutputs(env, "lab") !== undefined }: StatusSources = {},
+  { engine = new Engine(), ledger = new Ledger() }: StatusSources = {},
 ): Promise<LabStatus> {
+  const isUp = stackOutputs(env, "lab") !== undefined;
   const machines = labMachines(env, lab);
   const [states, platform] = await Promise.all([
     engine.inspect(machines.map(({ container }) => container)),

@@ -26,16 +26,14 @@ async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus 
 
 export function registerStatus(lab: Command, environment: () => Environment, io: StatusDependencies = {}): void {
   const { collect = collectWithClaims } = io;
+  const run = createActionFactory(environment, io);
   lab
     .command("status")
     .description("machines, cluster and jobs, and what is not well about them")
     .option("--json", "print it as JSON", false)
     .addHelpText("after", "\nExit status: 0 when all is well, 1 when not.")
     .action(
-      createActionFactory(
-        environment,
-        io,
-      )(async ({ env, printResult }) => {
+      run(async ({ env, printResult }) => {
         const status = await collect(env, requireLab(env));
         printResult(status, () => textStatus(status));
         return isWell(status) ? EXIT.ok : EXIT.failed;

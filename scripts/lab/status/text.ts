@@ -1,5 +1,5 @@
 /** The lab's status for people. */
-import { formatTable } from "../../command/format";
+import { pluralize, formatTable } from "../../command/format";
 import { claimsText, type ClaimsSeen } from "../../health/status/claims";
 import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";
 import type { LabStatus } from "./report";
@@ -14,7 +14,7 @@ export function textStatus(status: LabStatus & Partial<ClaimsSeen>): string {
         name,
         address,
         health === undefined ? state : `${state}, ${health}`,
-        restarts > 0 ? `restarted ${restarts} time${restarts === 1 ? "" : "s"}` : "",
+        restarts > 0 ? `restarted ${pluralize(restarts, "time")}` : "",
         broken
           .filter((entry) => entry.name === name)
           .map(({ fault }) => `broken on purpose: ${fault}`)

@@ -4,6 +4,8 @@ import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/service
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import { hasTailnet, legacyHasOwnHost, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
 import type { Environment } from "../../../../environments/schema";
+import { pluralize } from "../../../command/format";
+import { groupBy } from "../../../command/collections";
 
 export type PartyKind = "people" | "job" | "cluster" | "outside";
 
@@ -40,7 +42,7 @@ export function otherParties(env: Environment): Party[] {
   const { tailnet, legacy } = env;
   // Each app node and the witness.
   const voters = env.nodes.length + 1;
-  const existing = (servers: number): string => `${servers} existing server${servers === 1 ? "" : "s"}`;
+  const existing = (servers: number): string => pluralize(servers, "existing server");
   return [
     ...(tailnet.enabled
       ? [
@@ -77,26 +79,16 @@ export function otherParties(env: Environment): Party[] {
 
 /** Every flow, each pair of parties once. */
 export function flows(env: Environment, specs: readonly JobSpec[]): Flow[] {
-  return merged([...peopleFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))]);
+  const all = [...peopleFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))];
+  return [...groupBy(all, ({ from, to }) => `${from} ${to}`).values()].map((pair) => pair.reduce(mergeFlows));
 }
 
-function merged(all: readonly Flow[]): Flow[] {
-  const byPair = new Map<string, Flow>();
-  for (const flow of all) {
-    const key = `${flow.from} ${flow.to}`;
-    const known = byPair.get(key);
-    byPair.set(
-      key,
-      known
-        ? {
-            ...known,
-            ports: [...new Set([...known.ports, ...flow.ports])],
-            what: known.what === flow.what ? known.what : `${known.what}; ${flow.what}`,
-          }
-        : flow,
-    );
-  }
-  return [...byPair.values()];
+function mergeFlows(known: Flow, flow: Flow): Flow {
+  return {
+    ...known,
+    ports: [...new Set([...known.ports, ...flow.ports])],
+    what: known.what === flow.what ? known.what : `${known.what}; ${flow.what}`,
+  };
 }
 
 /** Calls by name (host:port, or host and port= as libpq has them), by address and through the platform's identities. */

@@ -1,6 +1,5 @@
 /** Each job as an operator asks about it: how many, where, how it is checked, how it is replaced. */
 import type { ImageLock } from "../../../../contracts/images";
-import { secretPathsFor } from "../../../../contracts/secrets";
 import { JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
 import { JOB_BUILDERS, PROTECTED_JOBS } from "../../../../constructs/jobs/catalog";
 import { runsAtTimes, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
@@ -31,8 +30,6 @@ export interface JobModel {
   readonly resources: string;
   /** Terraform refuses to destroy it. */
   readonly kept: boolean;
-  /** Vault paths that it may read, below the mount. */
-  readonly secretPaths: readonly string[];
   readonly why: string;
 }
 
@@ -69,7 +66,6 @@ export function jobModel(env: Environment, key: JobKey, spec: JobSpec, stack: st
     volume: group.volume?.source,
     resources: resourcesText(group),
     kept: env.protect && PROTECTED_JOBS.includes(key),
-    secretPaths: secretPathsFor(spec.id),
     why: spec.rationale,
   };
 }
@@ -85,12 +81,11 @@ function copies(group: GroupSpec, nodes: readonly string[]): number {
     case "replicated":
       return group.count;
     case "singleton":
+    case "periodic":
       return 1;
     case "system":
     case "sysbatch":
       return nodes.length;
-    case "periodic":
-      return 1;
   }
 }
 
@@ -116,12 +111,11 @@ function placementText(env: Environment, group: GroupSpec, nodes: readonly strin
     case "replicated":
       return `spread over ${everywhere ? "app nodes" : nodes.join(", ")}`;
     case "singleton":
+    case "periodic":
       return everywhere ? "any app node" : nodes.join(" or ");
     case "system":
     case "sysbatch":
       return everywhere ? "every app node" : nodes.join(", ");
-    case "periodic":
-      return everywhere ? "any app node" : nodes.join(" or ");
   }
 }
 

@@ -2,6 +2,7 @@
 import { pathsThatMustExist, SECRETS, type Secret } from "../../../../contracts/secrets";
 import { jobsOf } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
+import { groupBy } from "../../../command/collections";
 
 export interface SecretPathModel {
   /** Mount and path, as `vault kv get` takes it. */
@@ -16,9 +17,7 @@ export interface SecretPathModel {
 export function secretModels(env: Environment): SecretPathModel[] {
   const deployed = jobsOf(env);
   const waitedFor = new Set(pathsThatMustExist());
-  const byPath = new Map<string, Secret[]>();
-  for (const secret of SECRETS) byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), secret]);
-  return [...byPath]
+  return [...groupBy(SECRETS, ({ path }) => path)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([path, secrets]) => ({
       path: `${env.vault.kvMount}/${path}`,

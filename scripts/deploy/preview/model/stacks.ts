@@ -13,8 +13,6 @@ export interface StackModel {
   readonly constructs: readonly ConstructModel[];
   /** Data sources: what it looks up while it plans. */
   readonly lookups: number;
-  /** Values that Terraform makes and stores nowhere. */
-  readonly ephemerals: number;
   readonly reads: readonly Crossing[];
 }
 
@@ -46,7 +44,6 @@ export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>):
       kept: resources.filter(({ block }) => block.lifecycle?.prevent_destroy === true).length,
       constructs: constructModels(id, resources),
       lookups: blocks(terraform.data).filter(({ type }) => type !== REMOTE_STATE).length,
-      ephemerals: blocks(terraform.ephemeral).length,
       reads: crossings(id, stacks),
     };
   });

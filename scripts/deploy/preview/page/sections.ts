@@ -2,16 +2,11 @@
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
 import { topologySvg } from "../topology";
-import { crossingLines, digest, listed, sharedByJobs } from "../words";
+import { stackFacts, crossingLines, digest, listed, sharedByJobs } from "../words";
 import { pluralize } from "../../../command/format";
+import type { Section } from "./document";
 import { html, raw, type Html } from "./html";
 import { dataTable } from "./table";
-
-export interface Section {
-  readonly id: string;
-  readonly title: string;
-  readonly body: Html;
-}
 
 export function sections(model: PlatformModel): Section[] {
   return [
@@ -75,14 +70,9 @@ ${
 }`;
 }
 
-function stackCard({ id, resources, kept, lookups, after, constructs }: StackModel, index: number): Html {
-  const facts = [
-    pluralize(resources, "resource"),
-    ...(kept ? [`${kept} protected from destruction`] : []),
-    ...(lookups ? [pluralize(lookups, "lookup")] : []),
-    after.length ? `after ${listed(after)}` : "first",
-  ];
-  return html`<li><h3><span class="order">${index + 1}</span>${id}</h3><p>${facts.join(", ")}</p>
+function stackCard(stack: StackModel, index: number): Html {
+  const { id, constructs } = stack;
+  return html`<li><h3><span class="order">${index + 1}</span>${id}</h3><p>${stackFacts(stack)}</p>
 <dl class="constructs">${constructs.map(
     (
       construct,

@@ -14,6 +14,8 @@ import {
   SYNC_P99,
   VOLUME_DISK,
 } from "../thresholds";
+import { GRANT_SUDO } from "../check";
+import { percentile } from "../../../command/collections";
 
 /** What must be free below each path. */
 export function neededSpace(
@@ -80,25 +82,16 @@ function gibibytes(bytes: number): string {
   return `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }
 
-/** The value that 99 in 100 do not exceed, by nearest rank. */
-export function percentile99(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[Math.ceil(values.length * 0.99) - 1];
-}
-
 export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts): Outcome {
   if (syncs.size === 0) return inconclusive("no disk was timed", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
     folder,
     samples: seconds.length,
-    p99: seconds.length > 0 ? percentile99(seconds) * 1_000 : undefined,
+    p99: seconds.length > 0 ? percentile(seconds, 99) * 1_000 : undefined,
   }));
   const unmeasured = timed.filter(({ samples }) => samples === 0).map(({ folder }) => folder);
-  if (unmeasured.length > 0)
-    return inconclusive(
-      `no write could be made in ${unmeasured.join(", ")}`,
-      "Give the login sudo without a password (see the check login)",
-    );
+  if (unmeasured.length > 0) return inconclusive(`no write could be made in ${unmeasured.join(", ")}`, GRANT_SUDO);
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
@@ -114,11 +107,7 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts): Outcome {
 
 export function volumesOutcome(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
   const facts = files.get(root);
-  if (!facts || facts.state === "hidden")
-    return inconclusive(
-      `${root} could not be looked at`,
-      "Give the login sudo without a password (see the check login)",
-    );
+  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be looked at`, GRANT_SUDO);
   if (facts.state === "absent")
     return fail(
       `${root} is not there: ${node.holdsData ? "Postgres and MinIO keep everything" : "backups are kept"} below it`,

@@ -7,16 +7,15 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { FileFacts, NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { MIN_AUTHORITY_LIFE } from "../thresholds";
+import { GRANT_SUDO } from "../check";
 
 const OTHERS = 0o077;
 /** AES-128, AES-192, AES-256: the sizes that Consul's gossip takes. */
 const GOSSIP_KEY_BYTES = [16, 24, 32];
 
-const HIDDEN = "Give the login sudo without a password (see the check login)";
-
 /** A file that holds a secret is for root alone. */
 function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, HIDDEN);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
   if (facts.state === "absent") return fail(`${path} is not there`, mendAbsent);
   if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
   if ((facts.mode & OTHERS) !== 0)
@@ -35,7 +34,7 @@ export function gossipKeyOutcome(
     `(one line, base64; the servers have it in their configuration as "encrypt")`;
   const wrong = secretFile(path, files.get(path), mend);
   if (wrong) return wrong;
-  if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, HIDDEN);
+  if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
   return GOSSIP_KEY_BYTES.includes(gossipKeyBytes)
     ? pass(`${path}, a key of ${gossipKeyBytes * 8} bits`)
     : fail(
@@ -48,7 +47,7 @@ export function gossipKeyOutcome(
 export function authorityOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
   const mend = `Copy the authority (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, HIDDEN);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
   if (facts.state === "absent") return fail(`${path} is not there`, mend);
   return certificateOutcome(path, certificates.get(path) ?? [], mend);
 }
@@ -76,7 +75,7 @@ export function agentCertificateOutcome(
 ): Outcome {
   const path = nomadPaths({ nomad }).certificate;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, HIDDEN);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
   if (facts.state === "absent") return pass("none yet: foundation makes it");
   const [certificate] = certificates.get(path) ?? [];
   const mend = `Deploy foundation, which renews it, one node after the other: ${gvfxFor(name)} deploy foundation`;
@@ -109,6 +108,6 @@ export function registryCredentialsOutcome(
     `(it must hold the password itself, no "credsStore")`;
   const wrong = secretFile(path, files.get(path), mend);
   if (wrong) return wrong;
-  if (registryListed === undefined) return inconclusive(`${path} could not be read`, HIDDEN);
+  if (registryListed === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
   return registryListed ? pass(`${path}, for ${host}`) : fail(`${path} has no entry for ${host}`, mend);
 }

@@ -2,12 +2,13 @@
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
+import { GRANT_SUDO } from "../check";
 
 export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",
-      "Give the login sudo without a password (see the check login); apt-get install -y procps",
+      `${GRANT_SUDO}; apt-get install -y procps`,
     );
   if (foreign.length > 0)
     return fail(

@@ -5,6 +5,7 @@ import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Listener, NodeFacts } from "../probe/facts";
 import { endpointOf, type ProbedNode } from "../probe/plan";
+import { GRANT_SUDO } from "../check";
 
 interface PortUse {
   readonly protocol: "tcp" | "udp";
@@ -28,54 +29,34 @@ export function portUses(env: Environment, node: ProbedNode): PortUse[] {
   const agents: PortUse[] = [
     { protocol: "tcp", port: P.nomadHttp, addresses: both, by: "Nomad's API", programs: NOMAD },
     { protocol: "tcp", port: P.nomadRpc, addresses: tailnet, by: "Nomad's RPC", programs: NOMAD },
-    ...(["tcp", "udp"] as const).map((protocol) => ({
-      protocol,
-      port: P.nomadSerf,
-      addresses: tailnet,
-      by: "Nomad's gossip",
-      programs: NOMAD,
-    })),
-    ...(["tcp", "udp"] as const).map((protocol) => ({
-      protocol,
-      port: P.consulSerfLan,
-      addresses: tailnet,
-      by: "Consul's gossip",
-      programs: CONSUL,
-    })),
+    ...tcpAndUdp({ port: P.nomadSerf, addresses: tailnet, by: "Nomad's gossip", programs: NOMAD }),
+    ...tcpAndUdp({ port: P.consulSerfLan, addresses: tailnet, by: "Consul's gossip", programs: CONSUL }),
     { protocol: "tcp", port: P.consulHttp, addresses: both, by: "Consul's API", programs: CONSUL },
-    ...(["tcp", "udp"] as const).map((protocol) => ({
-      protocol,
-      port: P.dns,
-      addresses: both,
-      by: "Consul's DNS",
-      programs: CONSUL,
-    })),
+    ...tcpAndUdp({ port: P.dns, addresses: both, by: "Consul's DNS", programs: CONSUL }),
   ];
   if (node.role === "witness") return agents;
-  const { ports } = env;
-  const published: Readonly<Record<string, number>> = {
-    frontend: ports.frontend,
-    api: ports.api,
-    "rl-service": ports.rlService,
-    ...(node.holdsData
-      ? {
-          postgres: ports.postgres,
-          objectstore: ports.objectstore,
-          convex: ports.convex,
-          "convex-site": ports.convexSite,
-        }
-      : {}),
-  };
-  return [
-    ...agents,
-    ...Object.entries(published).map(([by, port]) => ({
-      protocol: "tcp" as const,
-      port,
-      addresses: tailnet,
-      by,
-      programs: CONTAINER,
-    })),
-  ];
+  const toUse = ([by, port]: [string, number]): PortUse => ({
+    protocol: "tcp",
+    port,
+    addresses: tailnet,
+    by,
+    programs: CONTAINER,
+  });
+  return [...agents, ...publishedPorts(env, node).map(toUse)];
+}
+
+function tcpAndUdp(use: Omit<PortUse, "protocol">): PortUse[] {
+  return (["tcp", "udp"] as const).map((protocol) => ({ protocol, ...use }));
+}
+
+function publishedPorts({ ports }: Environment, node: ProbedNode): [service: string, port: number][] {
+  const { frontend, api, rlService, postgres, objectstore, convex, convexSite } = ports;
+  return Object.entries({
+    frontend,
+    api,
+    "rl-service": rlService,
+    ...(node.holdsData ? { postgres, objectstore, convex, "convex-site": convexSite } : {}),
+  });
 }
 
 /** A resolver's stub on 127.0.0.53 is in nobody's way; one on every address is. */
@@ -115,10 +96,7 @@ export function portsOutcome(
     const programs = `On ${node.name}: ss -lntup 'sport = :${taken[0].use.port}', then stop and disable what listens`;
     const detail = [...new Set(seen)].join("; ");
     if (!root && taken.every(({ listener }) => listener.program === undefined))
-      return inconclusive(
-        `${detail}: perhaps the platform's own`,
-        "Give the login sudo without a password (see the check login), then run gvfx doctor again",
-      );
+      return inconclusive(`${detail}: perhaps the platform's own`, `${GRANT_SUDO}, then run gvfx doctor again`);
     if (foreign?.length) return fail(detail, FOREIGN_AGENT_FIX);
     return fail(
       detail,
@@ -141,26 +119,14 @@ export function portsOutcome(
  * @returns undefined when legacy is not on this node
  */
 export function legacyOutcome(env: Environment, node: ProbedNode): Outcome | undefined {
-  const { legacy, ports } = env;
+  const { legacy } = env;
   if (legacy.host.node !== node.name || legacy.retired) return undefined;
   const convex = endpointOf(legacy.convexUrl);
   const held: Readonly<Record<string, number>> = {
     ...legacy.ports,
     ...(convex.host === node.address ? { convex: convex.port } : {}),
   };
-  const wanted = new Map<number, string>([
-    [ports.frontend, "frontend"],
-    [ports.api, "api"],
-    [ports.rlService, "rl-service"],
-    ...(node.holdsData
-      ? ([
-          [ports.convex, "convex"],
-          [ports.convexSite, "convex-site"],
-          [ports.postgres, "postgres"],
-          [ports.objectstore, "objectstore"],
-        ] as const)
-      : []),
-  ]);
+  const wanted = new Map(publishedPorts(env, node).map(([service, port]) => [port, service]));
   const both = Object.entries(held)
     .filter(([, port]) => wanted.has(port))
     .map(([name, port]) => `${port} (legacy ${name}, and the platform's ${wanted.get(port)})`);

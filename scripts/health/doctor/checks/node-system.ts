@@ -7,6 +7,7 @@ import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";
 import { MIN_DOCKER, NODE_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
+import { GRANT_SUDO } from "../check";
 
 export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outcome {
   return root
@@ -110,10 +111,7 @@ export function dockerOutcome(
           `the engine does not answer: ${docker.complaint}`,
           "systemctl enable --now docker; journalctl -u docker -n 50",
         )
-      : inconclusive(
-          "the engine may be asked by root only",
-          "Give the login sudo without a password (see the check login)",
-        );
+      : inconclusive("the engine may be asked by root only", GRANT_SUDO);
   }
   if (compareVersions(docker.version, MIN_DOCKER) < 0)
     return fail(`engine ${docker.version} is older than ${MIN_DOCKER}`, INSTALL_DOCKER);

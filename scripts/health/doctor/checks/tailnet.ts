@@ -7,7 +7,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { allowsAllImplicitly, candidatePolicy } from "../policy-candidate";
-import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome, type ExpectedDevice } from "./devices";
+import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome } from "./devices";
 
 const SERVICE = {
   public: true,
@@ -38,32 +38,19 @@ export function tailnetChecks(env: Environment): Check[] {
     needs: [service.address, CREDENTIALS],
     run: (context) => checkService(service, () => withCredentials(context, run)),
   });
-  const ofDevices =
-    (judge: (devices: readonly TailnetDevice[]) => Outcome) =>
-    async (tailscale: TailscaleClient, context: DoctorContext) =>
-      judge(await context.devices(tailscale));
+  const deviceCheck = (id: string, title: string, judge: (devices: readonly TailnetDevice[]) => Outcome): Check =>
+    check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
   return [
-    ...expectedDevices(env).flatMap((expected) => [
-      check(
-        `${expected.id}.device`,
-        `${expected.title} joined`,
-        ofDevices((devices) => deviceOutcome(expected, devices)),
-      ),
-      check(
-        `${expected.id}.key`,
-        `${expected.title} key expiry`,
-        ofDevices((devices) => keyOutcome(expected, devices)),
-      ),
-      ...tagChecks(expected, (id, title, judge) => check(id, title, ofDevices(judge))),
-    ]),
+    ...expectedDevices(env).flatMap((expected) => {
+      const { id, title, tag } = expected;
+      return [
+        deviceCheck(`${id}.device`, `${title} joined`, (devices) => deviceOutcome(expected, devices)),
+        deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => keyOutcome(expected, devices)),
+        ...(tag ? [deviceCheck(`${id}.tag`, `${title} ${tag}`, (devices) => tagOutcome(expected, tag, devices))] : []),
+      ];
+    }),
     ...(env.vultr.enabled
-      ? [
-          check(
-            "witness",
-            "name of the witness",
-            ofDevices((devices) => witnessOutcome(env.witness.name, devices)),
-          ),
-        ]
+      ? [deviceCheck("witness", "name of the witness", (devices) => witnessOutcome(env.witness.name, devices))]
       : []),
     // headscale's API neither tries a policy nor knows of split DNS.
     ...(controlServer
@@ -75,16 +62,6 @@ export function tailnetChecks(env: Environment): Check[] {
           ),
         ]),
   ];
-}
-
-function tagChecks(
-  expected: ExpectedDevice,
-  check: (id: string, title: string, judge: (devices: readonly TailnetDevice[]) => Outcome) => Check,
-): Check[] {
-  const { tag } = expected;
-  return tag === undefined
-    ? []
-    : [check(`${expected.id}.tag`, `${expected.title} ${tag}`, (devices) => tagOutcome(expected, tag, devices))];
 }
 
 async function withCredentials(

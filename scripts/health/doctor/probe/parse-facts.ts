@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import { mostReportedAddress } from "../../../systems/address-services";
 import type { ClockOffset } from "../../../systems/http";
+import { parseJson } from "../../../command/json";
 import type { DiskFacts, DockerFacts, FileFacts, Listener, NodeFacts, ReachState, TailscaleFacts } from "./facts";
 import { BEGIN, END } from "./script";
 
@@ -95,7 +96,7 @@ const registriesSchema = z.object({
 
 /** Registries that the engine speaks plain HTTP with, as `docker info` lists them: names, and ranges of addresses. */
 function insecureRegistries(text: string | undefined): string[] {
-  const { IndexConfigs, InsecureRegistryCIDRs } = registriesSchema.catch({}).parse(jsonOr(text, null));
+  const { IndexConfigs, InsecureRegistryCIDRs } = registriesSchema.catch({}).parse(parseJson(text ?? ""));
   return [
     ...Object.entries(IndexConfigs ?? {})
       .filter(([, { Secure }]) => !Secure)
@@ -115,7 +116,7 @@ const statusSchema = z.object({
 
 function tailscaleFacts(version: string | undefined, status: string | undefined): TailscaleFacts | undefined {
   if (version === undefined || version === "absent") return undefined;
-  const parsed = statusSchema.safeParse(jsonOr(status, undefined));
+  const parsed = statusSchema.safeParse(parseJson(status ?? ""));
   if (!parsed.success) return { version, self: undefined };
   const { DNSName, TailscaleIPs, KeyExpiry, Online } = parsed.data.Self;
   return {
@@ -127,14 +128,6 @@ function tailscaleFacts(version: string | undefined, status: string | undefined)
       online: Online ?? false,
     },
   };
-}
-
-function jsonOr<T>(text: string | undefined, otherwise: T): unknown {
-  try {
-    return JSON.parse(text ?? "");
-  } catch {
-    return otherwise;
-  }
 }
 
 /** A line of `ss -lntup`: protocol, state, two queues, local address, peer, users. */
