@@ -61,14 +61,14 @@ test("the service runs by its record: a job that holds to every rule, its image 
 test.each([
   ["WEBHOOK_SIGNING_KEY", "app/api", ["gvfx-api"]],
   ["SESSION_KEY", "app/api-frontend", ["gvfx-api", "gvfx-frontend"]],
-])("the secret %s reaches its readers' jobs and policies, and no others", (key, path, readers) => {
+])("the secret %s is delivered to its readers, and granted only to them and the operator", (key, path, readers) => {
   execFileSync(process.execPath, ["scripts/synth.cjs"], { cwd: copy, env: { CDKTF_OUTDIR: "out" } });
   const resources = (stack: string, type: string): Record<string, string>[] =>
     Object.values(JSON.parse(readFileSync(join(copy, "out/stacks", stack, "cdk.tf.json"), "utf8")).resource[type]);
   const jobs = resources("app", "nomad_job").filter(({ jobspec }) => jobspec.includes(`${key}={{`));
   expect(jobs.map(({ jobspec }) => JSON.parse(jobspec).ID)).toEqual(readers);
   const policies = resources("foundation", "vault_policy").filter(({ policy }) => policy.includes(`/data/${path}"`));
-  expect(policies.map(({ name }) => name)).toEqual(readers.map((job) => expect.stringContaining(job)));
+  expect(policies.map(({ name }) => name)).toEqual(["gvfx-secrets-operator", ...readers.map((job) => `gvfx-${job}`)]);
 });
 
 test("npm run contracts compares and imports a file, and keeps the catalog's comments", () => {
