@@ -11,6 +11,7 @@ import { parseRatio } from "../../../scripts/command/options";
 import { isDue, startLoad } from "../../../scripts/lab/load/generator";
 import { LATE_MS, Tally, textResult, type Outcome } from "../../../scripts/lab/load/tally";
 import { percentile } from "../../../scripts/command/collections";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
 
 const outcome = (n: number, more: Partial<Outcome> = {}): Outcome => ({
   id: `r-${n}`,
