@@ -256,6 +256,11 @@ describe("jobs", () => {
     expect(restarted).toEqual(["aaaaaaaa-1", "bbbbbbbb-2"]);
   });
 
+  test.each(["relay-only", "small-packets", "expire-key", "untag"] as const)("are not paused by %s", async (action) => {
+    await expect(breaker().break(action, ["gvfx-api"])).rejects.toThrow(action);
+    expect([engine.inside("gvfx-lab-server-1").calls, ledger.read()]).toEqual([[], []]);
+  });
+
   test("stay paused until they are healed", async () => {
     await breaker().break("pause", ["gvfx-api"]);
     expect(ledger.read().map(({ fault, within }) => [fault, within])).toEqual([

@@ -320,12 +320,12 @@ export class Breaker {
 
   private async jobDeeds(action: Action, job: string, options: BreakOptions): Promise<Deed[]> {
     const { jobs, engine, machines } = this.props;
-    if (action === "cut-consul" || action === "cut-nomad" || isCrash(action))
-      throw new Error(`${action} is done to a machine, and ${job} is a job: name the machine that it runs on`);
     if (action === "stop" || action === "partition" || action === "slow")
       throw new Error(
         `${job} is a job, and a job cannot be ${{ stop: "stopped here: Nomad would start it again at once, which is what kill shows", partition: "partitioned by itself: cut off the machine it runs on", slow: "slowed by itself: slow the machine it runs on" }[action]}. Jobs can be killed, paused or restarted`,
       );
+    if (action !== "kill" && action !== "pause" && action !== "restart")
+      throw new Error(`${action} is done to a machine, and ${job} is a job: name the machine that it runs on`);
     if (!jobs)
       throw new Error(`the jobs are not deployed, so ${job} cannot be found; bring the lab up with: npm run lab`);
     const tasks = runningTasks(await jobs.allocations(), machines, job);
