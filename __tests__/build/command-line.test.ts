@@ -1,7 +1,8 @@
 /** What gvfx's commands share of how an operator's interrupt is taken. */
 import { exitWithError } from "../../scripts/command/exit";
 import { ExitError, Interrupted } from "../../scripts/command/errors";
-import { withInterruptSignal, uninterrupted } from "../../scripts/command/interrupt";
+import { withInterruptSignal } from "../../scripts/command/interrupt";
+import { runProcedure } from "../../scripts/procedure/runner";
 
 const listeners = () => process.listenerCount("SIGINT") + process.listenerCount("SIGTERM");
 
@@ -28,17 +29,17 @@ test("work that fails leaves no listener either", async () => {
 test("in steps: the one under way is brought to its end, no other begins, and the message says how to go on", async () => {
   const said: string[] = [];
   const done: number[] = [];
-  const work = uninterrupted(
-    (line) => said.push(line),
-    "the same command goes on",
-    async (checkpoint) => {
-      for (const step of [1, 2, 3]) {
-        checkpoint();
-        if (step === 2) process.emit("SIGTERM");
-        await Promise.resolve();
-        done.push(step);
-      }
+  const steps = [1, 2, 3].map((step) => ({
+    title: `step ${step}`,
+    async run() {
+      if (step === 2) process.emit("SIGTERM");
+      await Promise.resolve();
+      done.push(step);
     },
+  }));
+  const work = runProcedure(
+    { steps, interruptMessage: "the same command goes on" },
+    { trapInterrupt: (line) => said.push(line) },
   );
   const left = await work.catch((error: unknown) => error);
   expect(left).toBeInstanceOf(Interrupted);

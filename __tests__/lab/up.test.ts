@@ -6,7 +6,9 @@ import { timingsTable } from "../../scripts/lab/command";
 import { operatorRepository } from "../../scripts/lab/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
 import { labSecrets } from "../../scripts/lab/secrets";
-import { runSteps, type Steps } from "../../scripts/lab/steps";
+import { createLogReporter } from "../../scripts/procedure/reporter";
+import { runProcedure } from "../../scripts/procedure/runner";
+import type { Steps } from "../../scripts/procedure/step";
 import { partsTable } from "../../scripts/lab/up";
 import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/worked-example";
@@ -17,7 +19,7 @@ const lab = environment.lab!;
 describe("steps", () => {
   const plain = (steps: Steps) => {
     const lines: string[] = [];
-    return { lines, done: runSteps(steps, { terminal: false, write: (line) => void lines.push(line) }) };
+    return { lines, done: runProcedure({ steps }, { reporter: createLogReporter((line) => void lines.push(line)) }) };
   };
   const step = (title: string, order: string[], work: () => Promise<string | void> = async () => undefined) => ({
     title,
@@ -34,7 +36,7 @@ describe("steps", () => {
     const later = () => new Promise<void>((done) => setTimeout(done, 20));
     const { lines, done } = plain([
       step("a", order),
-      [[step("b", order, later)], [step("c", order)]],
+      { parallel: [[step("b", order, later)], [step("c", order)]] },
       step("d", order, async () => "3 things"),
     ]);
     expect((await done).map((t) => t.title)).toEqual(["a", "c", "b", "d"]);
@@ -48,7 +50,7 @@ describe("steps", () => {
       throw new Error("broken");
     };
     const { lines, done } = plain([
-      [[step("a", order, fails)], [step("b", order, () => new Promise((end) => setTimeout(end, 20)))]],
+      { parallel: [[step("a", order, fails)], [step("b", order, () => new Promise((end) => setTimeout(end, 20)))]] },
       step("c", order),
     ]);
     await expect(done).rejects.toThrow("broken");

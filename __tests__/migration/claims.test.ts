@@ -1,5 +1,5 @@
 /** Which steps of the migration declare downtime, and which runs leave a claim: the real claims, over doubles. */
-import { performMove, undoMove } from "../../scripts/migration/data-move/mover";
+import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { borrowClaim } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../procedure/memory-kv";

@@ -2,11 +2,14 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { trackDowntime } from "../../scripts/deploy/claim";
-import { withDowntime } from "../../scripts/keys/secrets/restart-downtime";
+import { rotateSecrets } from "../../scripts/keys/secrets/rotate";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
 import { giveWorker } from "../../scripts/worker/give";
 import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import { environment } from "../jobs/worked-example";
+import { JobsDouble } from "../keys/secrets/jobs-double";
+import { KeyValueDouble } from "../keys/secrets/vault-double";
 import { Operator } from "../worker/operator";
 
 let events: string[];
@@ -38,20 +41,28 @@ test("a deploy declares it from the first singleton's restart to the end of the 
 });
 
 test("a restart with new secrets declares it neither for the API nor for a backup", async () => {
-  const restarter = withDowntime(
-    {
-      copies: async (job) => [{ id: `${job}-1`, well: true }],
-      stop: record,
-      runNow: record,
-      underWay: async () => false,
-      leaseHolder: async () => undefined,
-      clock: { now: () => 0, wait: async () => undefined },
-    },
-    held,
-  );
-  for (const job of [JOBS.api, JOBS.worker]) await restarter.stop((await restarter.copies(job))[0].id);
-  await restarter.runNow(JOBS.backup);
-  expect(events).toEqual(["end", "gvfx-api-1", "restart gvfx-worker: 180 s", "gvfx-worker-1", "end", "gvfx-backup"]);
+  const restarter = new JobsDouble({ [JOBS.api]: 1, [JOBS.worker]: 1 });
+  const stop = restarter.stop.bind(restarter);
+  restarter.stop = (id) => record(id).then(() => stop(id));
+  restarter.runNow = record;
+  await rotateSecrets(["BINGX_API_KEY", "BACKUP_KEY"], {
+    env: environment,
+    vault: new KeyValueDouble().fill("ab".repeat(32)),
+    restarter,
+    given: async () => "cd".repeat(32),
+    say: () => undefined,
+    claim: async () => held,
+  });
+  expect(events).toEqual([
+    "end",
+    "end",
+    "gvfx-api-1",
+    "restart gvfx-worker: 180 s",
+    "gvfx-worker-2",
+    "end",
+    "gvfx-backup",
+    "release",
+  ]);
 });
 
 test.each([

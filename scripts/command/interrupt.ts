@@ -1,14 +1,12 @@
 /** How an operator's interrupt is taken. */
 import { closeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { Interrupted } from "./errors";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Does work that Ctrl-C, SIGTERM and a closed terminal ask for an end, instead of ending the process: it stops where that is safe.
- * @param work is given the signal, and says itself what came of it
- * @param onInterrupt is called at the first of them, to say so or to end more than heeds the signal
+ * Makes Ctrl-C, SIGTERM and SIGHUP abort a signal instead of ending the process, so that `work` can stop at a safe point.
+ * @param onInterrupt called once, at the first of them
  */
 export async function withInterruptSignal<T>(
   work: (signal: AbortSignal) => Promise<T>,
@@ -27,26 +25,6 @@ export async function withInterruptSignal<T>(
   } finally {
     for (const signal of SIGNALS) process.removeListener(signal, interrupt);
   }
-}
-
-/**
- * Does work in steps, each of which is brought to its end before an interrupt ends the whole.
- * @param say is told that an interrupt was heard
- * @param goOn says how the rest is done later, in what the checkpoint throws
- * @param work calls its checkpoint between two steps, which throws {@link Interrupted} once an interrupt was heard
- */
-export function uninterrupted<T>(
-  say: (line: string) => void,
-  goOn: string,
-  work: (checkpoint: () => void) => Promise<T>,
-): Promise<T> {
-  return withInterruptSignal(
-    (signal) =>
-      work(() => {
-        if (signal.aborted) throw new Interrupted(`interrupted between two steps; ${goOn}`);
-      }),
-    () => say("interrupted: the step that is under way is brought to its end"),
-  );
 }
 
 /** Treats a closed pipe (EPIPE, as after `head`) or terminal (EIO) as Ctrl-C, so that a failed write cannot skip the cleanup. */

@@ -2,24 +2,23 @@
 import { claimForDeploy, openStoredClaims, type ClaimContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
+import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 
 /** Runs `apply` under a claim. `apply` passes each line of Terraform's output to `onLine`. */
 export type UnderClaim = (stack: string, apply: (onLine: (line: string) => void) => Promise<void>) => Promise<void>;
 
 export function underDeployClaim(task: ClaimContext): UnderClaim {
-  return async (stack, apply) => {
-    const held = await claimForDeploy(task, [stack]);
-    // Stopping Terraform would leave a half-applied stack, and this deploy may be what brings Consul back.
-    held?.lost.addEventListener("abort", () =>
-      task.logError("the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile"),
-    );
-    try {
-      await apply(held ? trackDowntime(held) : () => undefined);
-    } finally {
-      await held?.release();
-    }
-  };
+  return (stack, apply) =>
+    withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
+      // Stopping Terraform would leave a half-applied stack, and this deploy may be what brings Consul back.
+      claim?.lost.addEventListener("abort", () =>
+        task.logError(
+          "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
+        ),
+      );
+      return apply(claim ? trackDowntime(claim) : () => undefined);
+    });
 }
 
 /** Declares a downtime only while Terraform replaces the worker or a data-plane job: the rest of a rollout can take much longer. */

@@ -14,7 +14,7 @@ import { registerLogs } from "./logs";
 import { registerOpen } from "./open";
 import { registerOutages } from "./outages/command";
 import { registerStatus } from "./status/command";
-import type { Timed } from "./steps";
+import type { StepTiming } from "../procedure/runner";
 import { SIDES, type Side } from "../systems/sides";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
 
@@ -87,7 +87,7 @@ export function labCommand(io: LabDependencies = {}): Command {
 }
 
 /** Steps and seconds as a Markdown table, for docs/lab.md. */
-export function timingsTable(timed: readonly Timed[]): string {
+export function timingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",
     "|---|---|",

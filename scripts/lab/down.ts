@@ -9,7 +9,10 @@ import { SSH_FOLDER } from "../systems/lab/ssh-login";
 import { labAccess } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import { NomadVariables } from "../systems/nomad/variables";
-import { runSteps, type Steps, type Timed } from "./steps";
+import { createListReporter } from "../procedure/list-reporter";
+import { createLogReporter } from "../procedure/reporter";
+import { runProcedure, type StepTiming } from "../procedure/runner";
+import type { Steps } from "../procedure/step";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
 
@@ -24,7 +27,7 @@ export async function labDown(
   env: Environment,
   lab: Lab,
   { stacks = false, terminal, write }: DownOptions,
-): Promise<Timed[]> {
+): Promise<StepTiming[]> {
   const terraform = new Terraform(env);
   // A stack that was never deployed has no state, and nothing to destroy.
   const deployed = [...LAB_STACKS]
@@ -34,23 +37,18 @@ export async function labDown(
     stacks && deployed.length > 0
       ? [
           { title: "synth", run: () => synthesizeLab(selectorOf(env.name)) },
-          ...deployed.flatMap((stack) => [
+          ...deployed.flatMap((stack): Steps => [
             ...(stack === "foundation"
               ? [{ title: "Nomad's variables that were written at run time", run: () => removeVariables(env) }]
               : []),
-            { title: `${stack}: destroy`, run: (report: (line: string) => void) => terraform.destroy(stack, report) },
+            { title: `${stack}: destroy`, run: ({ report }) => terraform.destroy(stack, report) },
           ]),
         ]
       : [];
+  const steps = [...inReverse, { title: "containers, volumes, network, state", run: () => sweep(env, lab) }];
+  const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   try {
-    const timed = await runSteps(inReverse, { terminal, write });
-    return [
-      ...timed,
-      ...(await runSteps([{ title: "containers, volumes, network, state", run: () => sweep(env, lab) }], {
-        terminal,
-        write,
-      })),
-    ];
+    return await runProcedure({ steps }, { reporter });
   } catch (error) {
     throw stacks
       ? new Error(

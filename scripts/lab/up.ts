@@ -12,7 +12,10 @@ import { Engine } from "../systems/docker";
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
-import { runSteps, type Step, type Steps, type Timed } from "./steps";
+import { createListReporter } from "../procedure/list-reporter";
+import { createLogReporter } from "../procedure/reporter";
+import { runProcedure, type StepTiming } from "../procedure/runner";
+import type { Step, StepContext, Steps } from "../procedure/step";
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
@@ -41,20 +44,20 @@ export async function labUp(
   env: Environment,
   lab: Lab,
   { appSource, owner, terminal, write }: UpOptions,
-): Promise<Timed[]> {
+): Promise<StepTiming[]> {
   keepPrivate(env);
   const registry = new LabRegistry(env, lab, appSources(lab, appSource));
   const terraform = new Terraform(env);
-  const deploy = (stack: AnyStackId, title: string) => ({
+  const deploy = (stack: AnyStackId, title: string): Step => ({
     title: `${stack}: ${title}`,
-    run: (report: (line: string) => void) => deployStack(env, stack, { terraform, say: report }).then(() => undefined),
+    run: ({ report }) => deployStack(env, stack, { terraform, say: report }).then(() => undefined),
   });
 
   const prepare: Steps = [
     { title: "engine and tools", run: () => checkMachine(env, lab) },
     {
       title: "images of the lab",
-      run: async (report) =>
+      run: async ({ report }) =>
         void (await run(process.execPath, ["scripts/lab/images.mjs", ...ownImages(lab)], {
           onLine: report,
           log: ".gvfx/lab/logs/images.log",
@@ -64,19 +67,19 @@ export async function labUp(
       ? [
           {
             title: `images of the app at ${appSource.checkout}`,
-            run: (report: (line: string) => void) => buildAppImages(env, appSource, report),
+            run: ({ report }: StepContext) => buildAppImages(env, appSource, report),
           },
         ]
       : []),
-    { title: "official images", run: (report) => registry.fetchSources(report) },
+    { title: "official images", run: ({ report }) => registry.fetchSources(report) },
   ];
-  const firstImages = {
+  const firstImages: Step = {
     title: `images of the data plane to the registry, the first to ${env.dataPlane.node}`,
-    run: (report: (line: string) => void) => registry.distributeFirst(report),
+    run: ({ report }) => registry.distributeFirst(report),
   };
-  const allImages = {
+  const allImages: Step = {
     title: "images of the app to the registry, all to both nodes",
-    run: (report: (line: string) => void) => registry.distribute(report),
+    run: ({ report }) => registry.distribute(report),
   };
   const machines: Steps = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
@@ -93,7 +96,7 @@ export async function labUp(
     ? [
         {
           title: `the functions of ${appSource.checkout} to Convex`,
-          run: (report) => {
+          run: ({ report }) => {
             const connection = connect(env, {});
             const cli = convexCli(convexAccess(connection, "nomad"), { variables: process.env, onLine: report });
             return cli.deploy(appSource.checkout);
@@ -106,15 +109,20 @@ export async function labUp(
   const steps: Steps = [
     ...prepare,
     synth,
-    [machines, [firstImages]],
+    { parallel: [machines, [firstImages]] },
     synth,
-    [[deploy("data-plane", "Postgres, MinIO, Convex"), ...functions], [allImages]],
+    { parallel: [[deploy("data-plane", "Postgres, MinIO, Convex"), ...functions], [allImages]] },
     synth,
     // Until the worker has an owner, these two stacks do not need each other.
-    [[deploy("app", "api, frontend, rl-service, worker, gateway")], [deploy("cutover", "switches, guardian")]],
+    {
+      parallel: [
+        [deploy("app", "api, frontend, rl-service, worker, gateway")],
+        [deploy("cutover", "switches, guardian")],
+      ],
+    },
     {
       title: "worker: its owner",
-      run: (report) => {
+      run: ({ report }) => {
         const connection = connect(env, {});
         const { sources } = leaseAccess(connection);
         return giveWorkerOnce(sources, {
@@ -129,7 +137,8 @@ export async function labUp(
       },
     },
   ];
-  const timings = await runSteps(steps, { terminal, write });
+  const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
+  const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
   writeFileSync(TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
   return timings;

@@ -9,6 +9,7 @@ import { promptLine } from "../command/terminal";
 import { ConsulKv } from "../systems/consul/kv";
 import type { Connection } from "../systems/connection";
 import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim } from "./claims";
+import { withLocks } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 let readImpliedClaim: ClaimReader | undefined;
@@ -75,12 +76,8 @@ export async function withClaim<T>(
   kind: ClaimKind,
   work: (signal: AbortSignal, held: HeldClaim | undefined) => Promise<T>,
 ): Promise<T> {
-  const held = await claimOrConfirm(task, kind);
-  try {
-    return await work(held ? AbortSignal.any([task.signal, held.lost]) : task.signal, held);
-  } finally {
-    await held?.release();
-  }
+  const locks = { claim: () => claimOrConfirm(task, kind), stopOnLostClaim: true };
+  return withLocks(locks, ({ signal, claim }) => work(signal, claim as HeldClaim | undefined), task.signal);
 }
 
 async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>): Promise<HeldClaim | undefined> {

@@ -12,6 +12,7 @@ import type { LeaseKeys, LeaseSources, OwnerKey } from "./sources";
 import type { Side } from "../systems/sides";
 import { formatElapsed } from "../command/format";
 import type { HeldClaim } from "../procedure/claims";
+import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
 
 /** The old side's grace is 20 s, and a session that nobody renews keeps the lease for 20 s and its lock-delay of 12 s; then the new side's next look. */
 export const GIVE_TIMEOUT = Duration.seconds(60);
@@ -103,12 +104,8 @@ export async function giveWorker(sources: LeaseSources, to: Side, options: GiveO
   // An owner that is nomad already was given so by an earlier run, which was asked this.
   if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !legacyUnderLease(found))
     return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
-  const claim = side === to ? undefined : await options.claim?.();
-  try {
-    return await handOver(sources, to, options, before, owner, claim);
-  } finally {
-    await claim?.release();
-  }
+  const locks = { claim: side === to ? undefined : options.claim };
+  return withLocks(locks, ({ claim }) => handOver(sources, to, options, before, owner, claim));
 }
 
 async function handOver(
@@ -117,7 +114,7 @@ async function handOver(
   options: GiveOptions,
   before: LeaseSeen,
   owner: OwnerKey,
-  claim: HeldClaim | undefined,
+  claim: ActiveClaim | undefined,
 ): Promise<GiveResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
   const began = now();

@@ -67,9 +67,11 @@ test("after a restore to another node, the data plane can be deployed, and the a
 
 test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
   await setUp();
-  const actual = jest.requireActual<{ claimIfSeen: typeof claimOrConfirm }>("../../../scripts/procedure/open-claims");
+  const actual = jest.requireActual<{ claimOrConfirm: typeof claimOrConfirm }>(
+    "../../../scripts/procedure/open-claims",
+  );
   jest
     .mocked(claimOrConfirm)
-    .mockImplementation((task, ...claim) => actual.claimIfSeen({ ...task, ask: undefined }, ...claim));
+    .mockImplementation((task, ...claim) => actual.claimOrConfirm({ ...task, ask: undefined }, ...claim));
   expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
 });

@@ -29,6 +29,13 @@ export class KeyValueDouble implements KeyValue {
     this.writes.push(path);
   }
 
+  /** Gives every secret a value. */
+  fill(value: string): this {
+    for (const { path, field } of SECRETS)
+      this.paths.set(path, { fields: { ...this.paths.get(path)?.fields, [field]: value }, version: 1 });
+    return this;
+  }
+
   field(field: string): string | undefined {
     return this.paths.get(SECRETS.find((secret) => secret.field === field)!.path)?.fields[field];
   }

@@ -1,5 +1,5 @@
 /** A cutover of five steps over a world of three facts, for the tests of planner and executor. */
-import { execute, type Execution } from "../../../scripts/migration/cutover/executor";
+import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
 import type { Direction, Entry } from "../../../scripts/migration/cutover/entry";
 import { planCutover, type Planned, type PlanInputs } from "../../../scripts/migration/cutover/planner";
 import type { Step, StepOutcome } from "../../../scripts/migration/cutover/step";
@@ -107,7 +107,7 @@ export async function run(
   }: RunOptions = {},
 ): Promise<Execution> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { data })));
-  return execute({
+  return runCutover({
     plan,
     ledger,
     world,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { dataBack, dataMoveSeen, snapshotKept } from "../../../scripts/migration/cutover/world/data-move";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { keptMoves } from "../../../scripts/migration/data-move/last-move";
-import { performMove } from "../../../scripts/migration/data-move/mover";
+import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/drive";
 import { FakeWorld } from "../data-move/fake-world";

@@ -1,6 +1,6 @@
 /** The real steps over the world's double, as `gvfx cutover` would run them. */
 import { Duration } from "../../../contracts/units";
-import { execute, type Execution } from "../../../scripts/migration/cutover/executor";
+import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
 import type { Direction } from "../../../scripts/migration/cutover/entry";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import { CUTOVER } from "../../../scripts/migration/cutover/half-done";
@@ -63,7 +63,7 @@ export async function perform(
   } = {},
 ): Promise<Execution> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { order, data })));
-  return execute({
+  return runCutover({
     plan,
     claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
     ledger,

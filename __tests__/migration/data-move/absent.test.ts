@@ -1,6 +1,7 @@
 /** Every gate of the data move stops when the thing it wants is absent, although nothing reports an error. Runs on the double. */
 import type { Facts } from "../../../scripts/migration/data-move/facts";
-import { performMove, situationOf, undoMove } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { PLAN } from "../../../scripts/migration/data-move/plan";
 import type { Step } from "../../../scripts/migration/data-move/step";
 import { MemoryJournal, options, type Plant } from "./drive";
@@ -59,7 +60,7 @@ function createMove() {
   world.state.target.rows = { notes: ["n1"] };
   const journal = new MemoryJournal(world, true);
   const settings = { ...SETTINGS, switchesOn: ["TIMESCALE_RL_OPS_ENABLED"] };
-  return { world, mover: options(world, journal, { settings }), situation: () => situationOf(journal.entries()) };
+  return { world, mover: options(world, journal, { settings }), situation: () => replayJournal(journal.entries()) };
 }
 
 test("every step has a case, or a reason why it is not a gate", () => {

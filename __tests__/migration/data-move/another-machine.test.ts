@@ -1,5 +1,6 @@
 /** Moves of one environment from several machines, each with a journal of its own; and a world that changed while a move stood still. */
-import { performMove, situationOf, undoMove } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, options } from "./drive";
 import { FakeWorld } from "./fake-world";
 import { moved, Operator } from "./operator";
@@ -63,7 +64,7 @@ describe.each(CHANGED)("%s that changed", (_, change, known) => {
     const { world, a } = await stoppedOnA();
     change(world);
     await expect(performMove(options(world, a))).rejects.toThrow(known);
-    expect([situationOf(a.entries()).failure?.step, world.calls.includes("host.stop")]).toEqual(["stop", false]);
+    expect([replayJournal(a.entries()).failure?.step, world.calls.includes("host.stop")]).toEqual(["stop", false]);
   });
 
   test("keeps the import away", async () => {
@@ -77,7 +78,7 @@ describe.each(CHANGED)("%s that changed", (_, change, known) => {
     });
     const journal = new MemoryJournal(world);
     await expect(performMove(options(world, journal))).rejects.toThrow(known);
-    expect([situationOf(journal.entries()).failure?.step, world.calls.includes("nomad.importFrom")]).toEqual([
+    expect([replayJournal(journal.entries()).failure?.step, world.calls.includes("nomad.importFrom")]).toEqual([
       "import",
       false,
     ]);

@@ -1,6 +1,7 @@
 /** Moves in memory, with a journal that outlives its writer. */
 import type { Entry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
-import { performMove, situationOf, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { lookAtEverything } from "../../../scripts/migration/data-move/steps/preflight";
 import { silentProgress } from "../../../scripts/command/progress";
@@ -63,7 +64,7 @@ export async function moveThroughDeath(world: FakeWorld, journal: MemoryJournal)
     if (!world.dead) throw error;
   });
   revive(world, journal);
-  if (situationOf(journal.entries()).state === "open") await performMove(options(world, journal));
+  if (replayJournal(journal.entries()).state === "open") await performMove(options(world, journal));
 }
 
 export async function undoThroughDeath(world: FakeWorld, journal: MemoryJournal, giveUp = false): Promise<void> {
@@ -71,7 +72,7 @@ export async function undoThroughDeath(world: FakeWorld, journal: MemoryJournal,
     if (!world.dead) throw error;
   });
   revive(world, journal);
-  if (situationOf(journal.entries()).state !== "undone") await undoMove(options(world, journal), giveUp);
+  if (replayJournal(journal.entries()).state !== "undone") await undoMove(options(world, journal), giveUp);
 }
 
 /** The machine is switched on again. */

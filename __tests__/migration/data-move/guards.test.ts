@@ -1,6 +1,6 @@
 /** Each guard of a move, with the defect planted that it is there for; those of the database are in guards-timescale.test.ts. */
 import { Duration, Size } from "../../../contracts/units";
-import { performMove } from "../../../scripts/migration/data-move/mover";
+import { performMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, problems, type Plant } from "./drive";
 import { FakeWorld, NEW_URL, SETTINGS } from "./fake-world";
 import { Operator, stops } from "./operator";

@@ -16,7 +16,8 @@ import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import { convexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { performMove, situationOf, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { validate } from "../../../scripts/migration/data-move/steps/data";
 import { lookAtEverything } from "../../../scripts/migration/data-move/steps/preflight";
@@ -287,7 +288,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       signal: interrupted.signal,
     });
     await expect(performMove(first)).rejects.toThrow();
-    expect(situationOf(first.journal.entries()).done.has("import")).toBe(true);
+    expect(replayJournal(first.journal.entries()).done.has("import")).toBe(true);
     expect((await world.host.inspect()).writers.worker.running).toBeUndefined();
     await undoMove(mover("m1"), false);
     expect([...(await world.target.counts())]).toEqual([]);
@@ -305,7 +306,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   test("moved for good, every row and file is there, and the worker writes into the new one", async () => {
     const second = mover("m2");
     await performMove(second);
-    const { done } = situationOf(second.journal.entries());
+    const { done } = replayJournal(second.journal.entries());
     expect(done.get("compare")).toMatchObject({ files: 1 });
     expect((done.get("compare") as { documents: number }).documents).toBeGreaterThan(100);
     expect(evidence.verdict).toBe("pass");

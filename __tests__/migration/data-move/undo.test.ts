@@ -1,5 +1,6 @@
 /** Each guard of the way back, with the defect planted that it is there for. */
-import { performMove, situationOf, undoMove } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, options } from "./drive";
 import { FakeWorld, NEW_URL } from "./fake-world";
 import { moved, Operator } from "./operator";
@@ -192,7 +193,7 @@ describe("after the thaw, before anything is stopped,", () => {
     expect(world.state.running).toEqual({ worker: false, api: false });
     Object.assign(world.target, { exportTo });
     await undoMove(options(world, journal), false);
-    expect(situationOf(journal.entries()).state).toBe("undone");
+    expect(replayJournal(journal.entries()).state).toBe("undone");
   });
 });
 

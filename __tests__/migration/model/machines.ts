@@ -3,14 +3,15 @@
  * a cutover are two views of the same state. Its legacy worker knows of no lease, which is the case that can go wrong.
  */
 import type { Direction } from "../../../scripts/migration/cutover/entry";
-import { execute } from "../../../scripts/migration/cutover/executor";
+import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { CUTOVER } from "../../../scripts/migration/cutover/half-done";
 import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
 import { endOver, lastMove, type KeptMove } from "../../../scripts/migration/data-move/last-move";
-import { performMove, situationOf, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { World } from "../../../scripts/migration/data-move/world";
 import { Claims, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../procedure/memory-kv";
@@ -126,7 +127,7 @@ export class Machines {
   /** `gvfx data move`, or its --resume where one has not ended. */
   async move(process: Process, processes: Processes, kept: KeptMove[]): Promise<void> {
     const last = lastMove(kept);
-    const state = last && situationOf(last.journal.entries()).state;
+    const state = last && replayJournal(last.journal.entries()).state;
     if (kept.some(({ id }) => this.claims.some((claim) => claim.id === id)) && state !== "open" && state !== "undoing")
       return endOver(kept, this.claimsOf(process, processes));
     if (last && state === "undoing") return undoMove(await this.mover(process, processes, last), false);
@@ -140,7 +141,7 @@ export class Machines {
   /** `gvfx data move undo`, with the word for new writes where it is asked for. */
   async undo(process: Process, processes: Processes, kept: readonly KeptMove[]): Promise<void> {
     const last = lastMove(kept);
-    if (last && situationOf(last.journal.entries()).state !== "undone")
+    if (last && replayJournal(last.journal.entries()).state !== "undone")
       await undoMove(await this.mover(process, processes, last), true);
   }
 
@@ -188,7 +189,7 @@ export class Machines {
     );
     if ("problems" in planned) return planned.atItsEnd ? this.claimsOf(process, processes).end(CUTOVER) : undefined;
     const world = this.cutoverWorld(process, processes, kept);
-    await execute({
+    await runCutover({
       plan: planned.plan,
       ledger: this.ledgerOf(process, processes),
       claim: () => this.claimsOf(process, processes).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),

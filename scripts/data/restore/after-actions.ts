@@ -1,21 +1,21 @@
 /** What may follow a restore in place: back to the data before, the jobs started again, what was kept removed. */
 import { UserError } from "../../command/errors";
 import { claimOrConfirm } from "../../procedure/open-claims";
+import { withLocks, type EndState } from "../../procedure/lock-lifetime";
+import { createBarReporter } from "../../procedure/reporter";
+import { runProcedure, type Procedure } from "../../procedure/runner";
+import type { Step, Steps } from "../../procedure/step";
 import { runScript } from "../../systems/ssh";
-import { asOwner } from "./as-owner";
+import { createRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
-import { beforeTrading } from "./execute";
+import { beforeTrading } from "./advice";
+import { CONSISTENT, RESTORE } from "./procedure";
 import { DATA_JOBS, downtimeOf, startTime, stopTime, type DataJobs } from "./jobs";
 import { halfDoneScript } from "./look";
 import { ofOwner, type RestoreRun } from "./owner";
 import { discardScript, idleScript, stampOf, undoCheckScript, undoScript } from "./swap";
 import { APP_JOBS } from "./types";
 import { JOBS } from "../../../contracts/services";
-
-/** There is one data plane, and one restore of it in place. */
-export const RESTORE = "restore";
-/** With consistent volumes the data plane may be deployed. The app may not: that would start the worker. */
-export const CONSISTENT = { deployable: ["data-plane"] };
 
 interface Confirmed {
   readonly confirm?: string;
@@ -44,7 +44,7 @@ function onDataNode(
 }
 
 export async function undoAction(context: ActionContext, { confirm, takeOver }: Confirmed): Promise<number> {
-  const { env } = context;
+  const { env, signal, progress, write, gvfx } = context;
   if (
     unconfirmed(
       context,
@@ -53,43 +53,65 @@ export async function undoAction(context: ActionContext, { confirm, takeOver }: 
     )
   )
     return 1;
-  return asOwner(context, env.dataPlane.node, takeOver, (run) => undo(context, run));
-}
-
-async function undo(context: ActionContext, run: RestoreRun): Promise<number> {
-  const { env, access, signal, progress, now, write, gvfx } = context;
-  const { volumesRoot, on } = onDataNode(context, run);
-  // Whether there is anything to go back to is known before the claim is taken.
-  await on(undoCheckScript(volumesRoot));
-  const jobs = access.jobs();
-  const ran = (await jobs.facts())
-    .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
-    .map(({ id }) => id);
-  const claim = await claimOrConfirm(context, "restore", RESTORE);
-  context.changing();
-  let lines: string[];
-  try {
-    await claim?.beginDowntime("undo", downtimeOf(env, [...DATA_JOBS, ...ran]));
-    const stopping = progress.step("stop the app and the data plane");
-    await jobs.stopBackups(stopTime(env, JOBS.backup));
-    for (const id of [...DATA_JOBS, ...ran].reverse()) await jobs.stop(id, stopTime(env, id));
-    stopping.done();
-    if (signal.aborted) throw new Error("interrupted");
-    const users = (await on(idleScript(volumesRoot))).filter((line) => line.startsWith("user "));
-    if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
-    lines = await on(undoScript(volumesRoot, stampOf(now())));
-  } catch (error) {
-    const { restarted, advice } = await afterFailure(context, run, jobs, ran);
-    await (restarted ? claim?.abandon() : claim?.suspend());
-    throw new Error(`${error instanceof Error ? error.message : String(error)}; ${advice}`, { cause: error });
-  }
-  await startAll(context, jobs, DATA_JOBS).finally(() => claim?.suspend(CONSISTENT));
+  const lines: string[] = [];
+  await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createBarReporter(progress) });
   write([...lines, ...beforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
 
+/** @param output receives what the node prints about the renamed volumes */
+function defineUndo(context: ActionContext, takeOver: string | undefined, output: string[]): Procedure {
+  const { env, access, now } = context;
+  const { run, mutex } = createRun(context, env.dataPlane.node, takeOver);
+  const { volumesRoot, on } = onDataNode(context, run);
+  let jobs: DataJobs;
+  let ran: readonly string[];
+  let end: EndState = { state: "half-done" };
+  return {
+    mutex,
+    async preconditions() {
+      await on(undoCheckScript(volumesRoot));
+      jobs = access.jobs();
+      ran = (await jobs.facts())
+        .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
+        .map(({ id }) => id);
+    },
+    claim: () => claimOrConfirm(context, "restore", RESTORE),
+    steps: [planSteps],
+    async onFailure(step, error) {
+      if (step === "start-jobs") return;
+      const { restarted, advice } = await recoverUndo(context, run, jobs, ran);
+      if (restarted) end = { state: "unchanged" };
+      throw new Error(`${error.message}; ${advice}`, { cause: error });
+    },
+    endState: () => end,
+  };
+
+  function planSteps(): Steps {
+    context.changing();
+    const downtime = { reason: "undo", atMost: downtimeOf(env, [...DATA_JOBS, ...ran]) };
+    return [
+      { title: "stop the app and the data plane", downtime, uninterruptible: true, run: stopJobs },
+      { title: "swap the volumes back", downtime, hidden: true, run: swapBack },
+      { ...defineStart(context, jobs, DATA_JOBS), downtime },
+    ];
+  }
+
+  async function stopJobs(): Promise<void> {
+    await jobs.stopBackups(stopTime(env, JOBS.backup));
+    for (const id of [...DATA_JOBS, ...ran].reverse()) await jobs.stop(id, stopTime(env, id));
+  }
+
+  async function swapBack(): Promise<void> {
+    const users = (await on(idleScript(volumesRoot))).filter((line) => line.startsWith("user "));
+    if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
+    output.push(...(await on(undoScript(volumesRoot, stampOf(now())))));
+    end = CONSISTENT;
+  }
+}
+
 /** Starts again what an undo stopped, where it is known that nothing was renamed. @returns what the state is, and what helps */
-async function afterFailure(
+async function recoverUndo(
   context: ActionContext,
   run: RestoreRun,
   jobs: DataJobs,
@@ -110,7 +132,8 @@ async function afterFailure(
       advice: `the volumes are of two states (${half.join("; ")}): start nothing on them; ${again}`,
     };
   try {
-    await startAll(context, jobs, [...DATA_JOBS, ...ran]);
+    const steps = [defineStart(context, jobs, [...DATA_JOBS, ...ran])];
+    await runProcedure({ steps }, { reporter: createBarReporter(context.progress) });
     return { restarted: true, advice: `nothing is half done, and what was stopped runs again; ${again}` };
   } catch (error) {
     return {
@@ -120,10 +143,15 @@ async function afterFailure(
   }
 }
 
-async function startAll({ env, progress }: ActionContext, jobs: DataJobs, ids: readonly string[]): Promise<void> {
-  const step = progress.step(`start ${ids.join(", ")}`);
-  for (const id of ids) await jobs.start(id, startTime(env));
-  step.done();
+function defineStart({ env }: ActionContext, jobs: DataJobs, ids: readonly string[]): Step {
+  return {
+    id: "start-jobs",
+    title: `start ${ids.join(", ")}`,
+    uninterruptible: true,
+    async run() {
+      for (const id of ids) await jobs.start(id, startTime(env));
+    },
+  };
 }
 
 /** Starts the data plane, and then those of the app's jobs that are stopped. */
@@ -145,19 +173,20 @@ export async function startAction(context: ActionContext): Promise<number> {
       `${misplaced.id} is still pinned to ${misplaced.node}, but the data node is ${env.dataPlane.node}. Nothing was started.\n` +
         `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
     );
-  // It has no turn of its own on the node: a restore that is at work stops what this would start.
-  const claim = await claimOrConfirm(context, "restore", RESTORE, false);
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
-  context.changing();
   const ids = [...DATA_JOBS, ...APP_JOBS.filter((id) => stopped.includes(id))];
-  try {
-    await startAll(context, jobs, ids);
-  } catch (error) {
-    // The operator has asked for the app to run, and a deploy may be what fixes it.
-    await (stopped.length > 0 ? claim?.suspend({ deployable: ["data-plane", "app"] }) : claim?.abandon());
-    throw error;
-  }
-  await claim?.release();
+  const procedure: Procedure = {
+    // Without the node's mutex, the claim must exclude a running restore, which would stop what this starts.
+    claim: () => claimOrConfirm(context, "restore", RESTORE, false),
+    beforeStep: async () => context.changing(),
+    steps: [defineStart(context, jobs, ids)],
+    endState(failed) {
+      if (!failed) return { state: "done" };
+      // The operator has asked for the app to run, and a deploy may be what fixes it.
+      return stopped.length > 0 ? { state: "half-done", deployable: ["data-plane", "app"] } : { state: "unchanged" };
+    },
+  };
+  await runProcedure(procedure, { reporter: createBarReporter(context.progress) });
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   return 0;
 }
@@ -176,7 +205,8 @@ export async function discardAction(
     )
   )
     return 1;
-  const lines = await asOwner(context, to, takeOver, (run) => {
+  const { run, mutex } = createRun(context, to, takeOver);
+  const lines = await withLocks({ mutex }, () => {
     context.changing();
     return runScript(
       machine,

@@ -1,7 +1,7 @@
-/** What the executor does to the world, and what each proof found. Tests have a world of their own. */
+/** What a restore does to the world, and what each proof found. Tests have a world of their own. */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import type { Fingerprint } from "./fingerprint";
-import type { RestorePlan, RestoreStep } from "./types";
+import type { RestoreStep } from "./types";
 
 /** A proof that ended with a finding: the backup is not what it should be. */
 export class NotProven extends Error {
@@ -43,6 +43,3 @@ export interface RestoreOperations {
   /** Ends what a step of this run that was cut off left running on the nodes; never throws. */
   cleanUp(): Promise<void>;
 }
-
-/** Makes the operations of one plan. */
-export type OperationsOf = (plan: RestorePlan) => RestoreOperations;

@@ -1,7 +1,7 @@
 /** The report of a restore: what was restored, by counts and hashes, and how long it took. */
 import type { Environment } from "../../../environments/schema";
 import type { TableFingerprint } from "./fingerprint";
-import type { Execution, StepRecord } from "./execute";
+import type { Execution, StepRecord } from "./procedure";
 import type { RestoreMode, RestorePlan } from "./types";
 
 /** Between a run's turn and its start: what a scheduler and a pull may take. */

@@ -5,10 +5,9 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
 import { EXIT } from "../../command/exit-codes";
 import { claimOrConfirm } from "../../procedure/open-claims";
-import { CONSISTENT, RESTORE } from "./after-actions";
-import { asOwner } from "./as-owner";
+import { createRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
-import { executePlan } from "./execute";
+import { RESTORE, runRestore } from "./procedure";
 import { downtimeOf, type DataJobs } from "./jobs";
 import { chooseSource, listPoints, lookAtJobs, lookAtNodes, readManifests, resticNode } from "./look-around";
 import { planRestore } from "./plan";
@@ -75,33 +74,32 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
-  const execution = await asOwner(context, plan.request.target, options.takeOver, async (run) => {
-    const operations = sshOperations({
-      env,
-      images: access.images,
-      plan,
-      run,
-      machine: (node) => access.machine(node),
-      sources,
-      jobs,
-      variables: access.sshVariables,
-      signal: context.signal,
-      now,
-    });
-    const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE));
-    context.changing();
-    const done = await executePlan(plan, operations, {
-      progress: context.progress,
-      signal: context.signal,
-      convexDatabase: convexDatabase(env.dataPlane.convexInstance),
-      bytes,
-      gvfx,
-      beforeStop: async (stopped) => claim?.beginDowntime("restore", downtimeOf(env, stopped)),
-    });
-    // The restore is half done until the app is started again.
-    const swapped = done.outcome === "done" || done.steps.at(-1)?.step === "start-jobs";
-    await (done.stands ? claim?.suspend(swapped ? CONSISTENT : undefined) : claim?.abandon());
-    return done;
+  const { run, mutex } = createRun(context, plan.request.target, options.takeOver);
+  const operations = sshOperations({
+    env,
+    images: access.images,
+    plan,
+    run,
+    machine: (node) => access.machine(node),
+    sources,
+    jobs,
+    variables: access.sshVariables,
+    signal: context.signal,
+    now,
+  });
+  const execution = await runRestore(plan, operations, {
+    mutex,
+    async claim() {
+      const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE));
+      context.changing();
+      return claim;
+    },
+    progress: context.progress,
+    signal: context.signal,
+    convexDatabase: convexDatabase(env.dataPlane.convexInstance),
+    bytes,
+    gvfx,
+    downtime: (stopped) => downtimeOf(env, stopped),
   });
   const report = restoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
@@ -177,7 +175,7 @@ function targetOf(
   return to ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
 }
 
-interface Wish {
+interface PointQuery {
   readonly mode: RestoreMode;
   readonly at: Date | undefined;
   readonly options: RestoreOptions;
@@ -187,7 +185,7 @@ interface Wish {
 async function readRepository(
   { env, access, signal, gvfx }: ActionContext,
   nodes: readonly (NodeFacts | SilentNode)[],
-  { mode, at, options }: Wish,
+  { mode, at, options }: PointQuery,
 ): Promise<RestoreRecord> {
   const from = chooseSource(env, nodes, options.from);
   const on = resticNode(from, targetOf(env, options, mode, from));

@@ -5,7 +5,8 @@ import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { uninterrupted } from "../../command/interrupt";
+import { runProcedure } from "../../procedure/runner";
+import type { Steps } from "../../procedure/step";
 import { claimForDeploy, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { Terraform, type Deployer } from "../../systems/terraform/terraform";
@@ -13,10 +14,10 @@ import { assessLease } from "../../worker/assess";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
 import { authorityIsStale, followAuthority, rotationFile, writeAuthority } from "./files";
-import { rotateManagementToken, type ManagementWorld } from "./management-token";
+import { planManagementToken, type ManagementWorld } from "./management-token";
 import { managementWorld } from "./management-world";
-import { nameOf, rotateSharedKeys, type RotationFile } from "./shared-keys";
-import { HOLDER_NAMES, rotateCertificates, rotateTokens, type HolderName } from "./tokens";
+import { nameOf, planSharedKeys, type RotationFile } from "./shared-keys";
+import { HOLDER_NAMES, planCertificates, planTokens, type HolderName } from "./tokens";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const SHARED = Object.fromEntries(SHARED_KEYS.map((key) => [nameOf(key), key])) as Readonly<Record<string, SharedKey>>;
@@ -90,52 +91,52 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
         const deployer = deployerFor(env);
-        const held = writeOnly ? undefined : await claimForDeploy({ ...task, yes }, ["foundation", "cutover"]);
-        await uninterrupted(say, "the same command goes on", async (checkpoint) => {
-          if (shared.length > 0) {
-            const keys = [...new Set(shared)];
-            if (
-              writeOnly &&
-              keys.includes("authority") &&
-              nextOf(rotations.read().authority).step === "use" &&
-              (await stale(env, deployer))
-            )
-              throw new Error(
-                `${env.nomad.authorityFile} is not what foundation has, so nothing was written. ` +
-                  `Once the next authority is used, data-plane, app and cutover would no longer trust Nomad. ` +
-                  `Write the file anew, and commit it with this step: npm run gvfx -- authority`,
-              );
-            await rotateSharedKeys(keys, {
-              deployer,
-              file: rotations,
-              say,
-              checkpoint,
-              writeOnly,
-              deployed: () => deployed(env, deployer, say),
-            });
-            const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.authorityFile} where it is in use` : ""}`;
-            say(
-              writeOnly
-                ? `commit ${files}; deploy foundation; ${deployer.gvfx} authority, where its file is in use; and repeat this command`
-                : `done; commit ${files}. Anyone who keeps the authority in a file (NOMAD_CACERT) replaces that file by: ${deployer.commandIn("foundation")} output -raw nomad-ca`,
+        const keys = [...new Set(shared)];
+        const holders = [...new Set(what)].filter(isHolder);
+        const options = { deployer, file: rotations, say };
+        await runProcedure(
+          {
+            claim: writeOnly ? undefined : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"]),
+            steps: [
+              () => (keys.length > 0 ? planKeys() : []),
+              () => (what.includes("certificates") ? planCertificates(options) : []),
+              // Before the management token, which cutover's are replaced with.
+              () =>
+                holders.length > 0
+                  ? planTokens(holders, { ...options, legacyHolds: () => legacyHolds(connection) })
+                  : [],
+              () =>
+                what.includes("management-token")
+                  ? planManagementToken({ ...options, world: management(connection, deployer) })
+                  : [],
+            ],
+            interruptMessage: "interrupted between two steps; the same command goes on",
+          },
+          { trapInterrupt: say },
+        );
+        if (what.includes("management-token")) say(`commit ${rotations.path}`);
+
+        async function planKeys(): Promise<Steps> {
+          if (
+            writeOnly &&
+            keys.includes("authority") &&
+            nextOf(rotations.read().authority).step === "use" &&
+            (await stale(env, deployer))
+          )
+            throw new Error(
+              `${env.nomad.authorityFile} is not what foundation has, so nothing was written. ` +
+                `Once the next authority is used, data-plane, app and cutover would no longer trust Nomad. ` +
+                `Write the file anew, and commit it with this step: npm run gvfx -- authority`,
             );
-          }
-          if (what.includes("certificates")) await rotateCertificates({ deployer, say, checkpoint });
-          // Before the management token, which cutover's are replaced with.
-          const holders = [...new Set(what)].filter(isHolder);
-          if (holders.length > 0)
-            await rotateTokens(holders, { deployer, say, checkpoint, legacyHolds: () => legacyHolds(connection) });
-          if (what.includes("management-token")) {
-            await rotateManagementToken({
-              deployer,
-              file: rotations,
-              world: management(connection, deployer),
-              say,
-              checkpoint,
-            });
-            say(`commit ${rotations.path}`);
-          }
-        }).finally(() => held?.release());
+          const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.authorityFile} where it is in use` : ""}`;
+          const advice = writeOnly
+            ? `commit ${files}; deploy foundation; ${deployer.gvfx} authority, where its file is in use; and repeat this command`
+            : `done; commit ${files}. Anyone who keeps the authority in a file (NOMAD_CACERT) replaces that file by: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
+          return [
+            () => planSharedKeys(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
+            { title: "name the files to commit", uninterruptible: true, run: async () => say(advice) },
+          ];
+        }
       }),
     );
 }

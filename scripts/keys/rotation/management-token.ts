@@ -3,8 +3,9 @@
  * on its leader says so (`acl-bootstrap-reset`); what Terraform asks Nomad with is known before it is planned with.
  */
 import type { Rotation } from "../../../contracts/rotation";
+import type { Steps } from "../../procedure/step";
 import type { Deployer } from "../../systems/terraform/terraform";
-import { mustBeDeployed, type RotationFile } from "./shared-keys";
+import { requireDeployed, type RotationFile } from "./shared-keys";
 
 /** The cluster, as far as a new management token is given to it. */
 export interface ManagementWorld {
@@ -24,20 +25,12 @@ export interface ManagementOptions {
   readonly file: RotationFile;
   readonly world: ManagementWorld;
   readonly say: (line: string) => void;
-  /** Called between two steps. @throws Error when it was interrupted */
-  readonly checkpoint: () => void;
 }
 
 const OUTPUT = "management-token";
 
-/** @throws Error when foundation has other changes, or a step fails; the same command goes on then */
-export async function rotateManagementToken({
-  deployer,
-  file,
-  world,
-  say,
-  checkpoint,
-}: ManagementOptions): Promise<void> {
+/** @throws Error when foundation is not deployed */
+export async function planManagementToken({ deployer, file, world, say }: ManagementOptions): Promise<Steps> {
   await deployer.synthesize();
   const before = (await deployer.outputs("foundation"))[OUTPUT];
   if (before === undefined)
@@ -45,17 +38,23 @@ export async function rotateManagementToken({
       `foundation has no management token, and nothing was done; deploy it first: ${deployer.gvfx} deploy foundation`,
     );
 
-  if (await brokenOff(deployer)) say(`goes on with generation ${file.read().managementToken}`);
-  else {
-    await mustBeDeployed(deployer, "foundation");
+  return [
+    { title: "write the next generation", uninterruptible: true, run: writeGeneration },
+    { title: "bootstrap the ACLs with the new token", run: bootstrap },
+    { title: "deploy, and revoke the old token", run: revokeOld },
+  ];
+
+  async function writeGeneration(): Promise<void> {
+    if (await wasInterrupted(deployer)) return say(`goes on with generation ${file.read().managementToken}`);
+    await requireDeployed(deployer, "foundation");
     const rotation: Rotation = file.read();
     file.write({ ...rotation, managementToken: rotation.managementToken + 1 });
     await deployer.synthesize();
   }
 
-  checkpoint();
-  if (await world.manages(before)) {
-    // What a run left that was ended by force: the question for the index would turn the ACLs on anew.
+  async function bootstrap(): Promise<void> {
+    if (!(await world.manages(before))) return;
+    // A killed run may have left the reset file, with which the query for the index would bootstrap the ACLs.
     await world.close();
     await world.open(await world.resetIndex(), before);
     try {
@@ -68,19 +67,21 @@ export async function rotateManagementToken({
     }
     say("Nomad takes the new management token");
   }
-  checkpoint();
-  await deployer.apply("foundation");
-  const after = (await deployer.outputs("foundation"))[OUTPUT];
-  const removed = await world.removeOthers(after);
-  if (after !== before && (await world.manages(before)))
-    throw new Error(
-      "the new management token works, and the old one does too, which nothing here has made: remove it by hand (nomad acl token list; nomad acl token delete <accessor>)",
+
+  async function revokeOld(): Promise<void> {
+    await deployer.apply("foundation");
+    const after = (await deployer.outputs("foundation"))[OUTPUT];
+    const removed = await world.removeOthers(after);
+    if (after !== before && (await world.manages(before)))
+      throw new Error(
+        "the new management token works, and the old one does too, which nothing here has made: remove it by hand (nomad acl token list; nomad acl token delete <accessor>)",
+      );
+    say(
+      `${removed} old management token${removed === 1 ? "" : "s"} removed; ` +
+        `the new one, NOMAD_TOKEN of the person who deploys cutover, ` +
+        `in HCP Terraform a variable of its workspace: ${deployer.commandIn("foundation")} output -raw ${OUTPUT}`,
     );
-  say(
-    `${removed} old management token${removed === 1 ? "" : "s"} removed; ` +
-      `the new one, NOMAD_TOKEN of the person who deploys cutover, ` +
-      `in HCP Terraform a variable of its workspace: ${deployer.commandIn("foundation")} output -raw ${OUTPUT}`,
-  );
+  }
 }
 
 function currentSecret(deployer: Deployer): readonly string[] {
@@ -88,7 +89,7 @@ function currentSecret(deployer: Deployer): readonly string[] {
 }
 
 /** Whether an earlier run has written the next generation, and not come to its end. */
-async function brokenOff(deployer: Deployer): Promise<boolean> {
+async function wasInterrupted(deployer: Deployer): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>
     /^random_bytes\.acl_secret/.test(address),
   );

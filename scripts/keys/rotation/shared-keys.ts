@@ -4,6 +4,7 @@
  * step, so the same command continues after a crash, or after another operator's deploy.
  */
 import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
+import type { Steps } from "../../procedure/step";
 import type { Deployer, StackId } from "../../systems/terraform/terraform";
 
 export interface RotationFile {
@@ -18,8 +19,6 @@ export interface SharedKeysOptions {
   readonly say: (line: string) => void;
   /** Only write the next step to the file; a pull request deploys it. @default false */
   readonly writeOnly?: boolean;
-  /** Called between two steps. @throws Error when it was interrupted */
-  readonly checkpoint: () => void;
   /** Called after each deploy: the authority may have changed. @default nothing */
   readonly deployed?: () => Promise<void>;
 }
@@ -30,56 +29,58 @@ const DONE: Readonly<Record<Step, string>> = {
   retire: "the one before is gone",
 };
 
-/** How many deploys a rotation takes. */
-export const DEPLOYS = 3;
-
 /**
  * @param keys which are to be rotated, together
- * @returns names of the steps that were taken
- * @throws Error when foundation has other changes, when another rotation is under way, or when a deploy fails; the same command goes on then
+ * @throws Error when foundation has other changes, or another rotation is in progress
  */
-export async function rotateSharedKeys(
+export async function planSharedKeys(
   keys: readonly SharedKey[],
-  { deployer, file, say, checkpoint, writeOnly = false, deployed = async () => undefined }: SharedKeysOptions,
-): Promise<readonly Step[]> {
-  const underWay = SHARED_KEYS.filter((key) => stepOf(file.read()[key]) !== undefined);
-  const others = underWay.filter((key) => !keys.includes(key));
+  { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeysOptions,
+): Promise<Steps> {
+  const isRotating = (key: SharedKey): boolean => stepOf(file.read()[key]) !== undefined;
+  const inProgress = SHARED_KEYS.filter(isRotating);
+  const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
     throw new Error(
-      `a rotation of ${others.map(nameOf).join(" and ")} is under way (${file.path}), so nothing was done; finish it first: gvfx rotate ${underWay.map(nameOf).join(" ")}`,
+      `a rotation of ${others.map(nameOf).join(" and ")} is under way (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(nameOf).join(" ")}`,
     );
 
-  const taken: Step[] = [];
-  let rotating = underWay.length > 0 ? underWay : keys;
-  if (writeOnly) {
-    taken.push(...write(rotating));
-    return taken;
-  }
+  const rotating = inProgress.length > 0 ? inProgress : keys;
+  if (writeOnly)
+    return [{ title: "write the next step", uninterruptible: true, run: async () => writeNextStep(rotating) }];
   await deployer.synthesize();
-  if (underWay.length === 0) {
-    await mustBeDeployed(deployer, "foundation");
-  } else {
-    say(`goes on with ${underWay.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
-    // The step that was written last may not be deployed, or only in part.
-    await deployer.apply("foundation");
-    await deployed();
+  if (inProgress.length === 0) {
+    await requireDeployed(deployer, "foundation");
+    return planDeploys(rotating);
   }
-  while (rotating.length > 0) {
-    checkpoint();
-    const steps = write(rotating);
-    await deployer.synthesize();
-    await deployer.apply("foundation");
-    await deployed();
-    taken.push(...steps);
-    rotating = rotating.filter((key) => stepOf(file.read()[key]) !== undefined);
-  }
-  if (await deployer.hasChanges("foundation"))
-    throw new Error(
-      `the rotation is done, but another deploy would still change foundation; see what: ${deployer.gvfx} diff foundation`,
-    );
-  return taken;
+  say(`goes on with ${inProgress.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
+  // The step that was written last may not be deployed, or only in part.
+  return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
-  function write(which: readonly SharedKey[]): Step[] {
+  /** Keys may be at different steps, so the file decides after each deploy which of them need another. */
+  function planDeploys(remaining: readonly SharedKey[]): Steps {
+    if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];
+    const run = async (): Promise<void> => {
+      writeNextStep(remaining);
+      await deployer.synthesize();
+      await deploy();
+    };
+    return [{ title: "deploy the next step", run }, () => planDeploys(remaining.filter(isRotating))];
+  }
+
+  async function deploy(): Promise<void> {
+    await deployer.apply("foundation");
+    await deployed();
+  }
+
+  async function verify(): Promise<void> {
+    if (await deployer.hasChanges("foundation"))
+      throw new Error(
+        `the rotation is done, but another deploy would still change foundation; see what: ${deployer.gvfx} diff foundation`,
+      );
+  }
+
+  function writeNextStep(which: readonly SharedKey[]): void {
     const before = file.read();
     const next = which.map((key) => ({ key, ...nextOf(before[key]) }));
     file.write({ ...before, ...Object.fromEntries(next.map(({ key, generations }) => [key, generations])) });
@@ -87,12 +88,11 @@ export async function rotateSharedKeys(
       say(
         `${nameOf(key)}, ${step}: ${DONE[step]} (generation ${generations.used} is used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
       );
-    return [...new Set(next.map(({ step }) => step))];
   }
 }
 
 /** @throws Error when a stack has changes that are not deployed: they would be deployed with a rotation, unseen */
-export async function mustBeDeployed(deployer: Pick<Deployer, "hasChanges" | "gvfx">, stack: StackId): Promise<void> {
+export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "gvfx">, stack: StackId): Promise<void> {
   if (await deployer.hasChanges(stack))
     throw new Error(
       `${stack} has changes that are not deployed. ` +

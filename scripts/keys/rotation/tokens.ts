@@ -1,6 +1,7 @@
 /** Replaces ACL tokens that the stacks make: the next deploy's are others, and the old ones are void. */
+import type { Steps } from "../../procedure/step";
 import type { Deployer, StackId } from "../../systems/terraform/terraform";
-import { mustBeDeployed } from "./shared-keys";
+import { requireDeployed } from "./shared-keys";
 
 interface Holder {
   readonly stack: StackId;
@@ -70,20 +71,18 @@ export const HOLDER_NAMES = Object.keys(HOLDERS) as readonly HolderName[];
 export interface TokenOptions {
   readonly deployer: Deployer;
   readonly say: (line: string) => void;
-  /** Called between two steps. @throws Error when it was interrupted */
-  readonly checkpoint: () => void;
   /** Whether the worker's lease is held by legacy, with the token that would be void. */
   readonly legacyHolds: () => Promise<boolean>;
 }
 
 /**
- * Those of one stack in one deploy.
- * @throws Error when a stack has other changes, or a deploy fails
+ * One deploy per stack.
+ * @throws Error when a stack has other changes
  */
-export async function rotateTokens(
+export async function planTokens(
   names: readonly HolderName[],
-  { deployer, say, checkpoint, legacyHolds }: TokenOptions,
-): Promise<void> {
+  { deployer, say, legacyHolds }: TokenOptions,
+): Promise<Steps> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
       "legacy's worker holds the lease with this very token: it would end within the lease's time, and nothing was done. " +
@@ -102,28 +101,28 @@ export async function rotateTokens(
         `and nothing was done${none.some(({ name }) => name === "legacy-lease") ? ": legacy is retired" : ""}`,
     );
   const stacks = [...new Set(holders.map(({ stack }) => stack))];
-  for (const stack of stacks) await mustBeDeployed(deployer, stack);
-  for (const stack of stacks) {
-    checkpoint();
-    const own = holders.filter((holder) => holder.stack === stack);
-    await deployer.apply(stack, { replace: own.flatMap(({ addresses }) => addresses) });
-    for (const { name, addresses, then } of own)
-      say(
-        `${name}: ${addresses.length === 1 ? "another token, and the old one is" : `${addresses.length} other tokens, and the old ones are`} void. ${then(deployer)}`,
-      );
-  }
+  for (const stack of stacks) await requireDeployed(deployer, stack);
+  return stacks.map((stack) => ({
+    title: `replace the tokens of ${stack}`,
+    async run() {
+      const own = holders.filter((holder) => holder.stack === stack);
+      await deployer.apply(stack, { replace: own.flatMap(({ addresses }) => addresses) });
+      for (const { name, addresses, then } of own)
+        say(
+          `${name}: ${addresses.length === 1 ? "another token, and the old one is" : `${addresses.length} other tokens, and the old ones are`} void. ${then(deployer)}`,
+        );
+    },
+  }));
 }
 
-/** Gives every node another key and certificate, of the same authority. @throws Error when foundation has other changes, or the deploy fails */
-export async function rotateCertificates({
-  deployer,
-  say,
-  checkpoint,
-}: Pick<TokenOptions, "deployer" | "say" | "checkpoint">): Promise<void> {
+/** Gives every node another key and certificate, of the same authority. @throws Error when foundation has other changes */
+export async function planCertificates({ deployer, say }: Pick<TokenOptions, "deployer" | "say">): Promise<Steps> {
   await deployer.synthesize();
-  await mustBeDeployed(deployer, "foundation");
-  checkpoint();
+  await requireDeployed(deployer, "foundation");
   const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));
-  await deployer.apply("foundation", { replace: keys });
-  say(`${keys.length} nodes have a new key and certificate, one after the other`);
+  const run = async (): Promise<void> => {
+    await deployer.apply("foundation", { replace: keys });
+    say(`${keys.length} nodes have a new key and certificate, one after the other`);
+  };
+  return [{ title: "replace the certificates", run }];
 }

@@ -3,13 +3,11 @@ import type { Command } from "commander";
 import type { Secret } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { ActionFactory } from "../../systems/command-context";
-import { uninterrupted } from "../../command/interrupt";
 import { EXIT } from "../../command/exit-codes";
-import { withClaim, yesOption } from "../../procedure/open-claims";
+import { claimOrConfirm, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
 import { nameOfFile, type GivenValues } from "./given";
-import { withDowntime } from "./restart-downtime";
 import { restartJobs, rotatable, rotateSecrets, type Restarter } from "./rotate";
 import type { KeyValue } from "./state";
 
@@ -18,8 +16,6 @@ export interface RotateSources {
   readonly vault: (connection: Connection) => KeyValue;
   readonly restarter: (connection: Connection) => Restarter;
 }
-
-const ENDED = "nothing further was done";
 
 export function registerRotate(secrets: Command, run: ActionFactory, { given, vault, restarter }: RotateSources): void {
   secrets
@@ -41,18 +37,14 @@ Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrup
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
         const { env, connection, logError } = task;
         const values = await givenValues(fields, flags, given, logError);
-        const { restarted, scheduled } = await withClaim({ ...task, yes: flags.yes }, "restart", (_, held) =>
-          uninterrupted(logError, ENDED, (checkpoint) =>
-            rotateSecrets(fields, {
-              env,
-              vault: vault(connection),
-              restarter: withDowntime(restarter(connection), held),
-              given: values,
-              say: logError,
-              checkpoint,
-            }),
-          ),
-        );
+        const { restarted, scheduled } = await rotateSecrets(fields, {
+          env,
+          vault: vault(connection),
+          restarter: restarter(connection),
+          given: values,
+          say: logError,
+          claim: () => claimOrConfirm({ ...task, yes: flags.yes }, "restart"),
+        });
         logError(
           `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
@@ -121,11 +113,11 @@ export function registerRestart(
           throw new Error(
             `${unknown.join(", ")} ${unknown.length === 1 ? "is no job" : "are no jobs"} of the platform; there are ${Object.values(JOBS).join(", ")}`,
           );
-        const restarted = await withClaim({ ...task, yes }, "restart", (_, held) =>
-          uninterrupted(logError, ENDED, (checkpoint) =>
-            restartJobs(jobs as readonly JobName[], withDowntime(restarter(connection), held), logError, checkpoint),
-          ),
-        );
+        const restarted = await restartJobs(jobs as readonly JobName[], {
+          restarter: restarter(connection),
+          say: logError,
+          claim: () => claimOrConfirm({ ...task, yes }, "restart"),
+        });
         logError(
           restarted.length === 0
             ? "nothing was restarted: none of them runs, or they read their secrets at every run"

@@ -4,6 +4,9 @@ import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { Interrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
+import { needsDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
+import { runProcedure, type Procedure } from "../../procedure/runner";
+import type { Steps } from "../../procedure/step";
 import { putSecrets } from "./fill";
 import { readPaths, stateOf, type KeyValue } from "./state";
 import { derivationOf, generatedValue } from "./values";
@@ -64,18 +67,19 @@ export const ROTATABLE: readonly Secret[] = SECRETS.filter(
 );
 
 /** Time for Postgres and MinIO to stop, start and pass their checks, with a margin. */
-const WELL_WITHIN_MS = 180_000;
-const LOOK_EVERY_MS = 1_000;
+const HEALTHY_WITHIN_MS = 180_000;
+const POLL_INTERVAL_MS = 1_000;
 
-export interface RotateOptions {
+export interface RestartOptions extends Pick<Procedure, "claim"> {
+  readonly restarter: Restarter;
+  readonly say: (line: string) => void;
+}
+
+export interface RotateOptions extends RestartOptions {
   readonly env: Environment;
   readonly vault: KeyValue;
-  readonly restarter: Restarter;
   /** A new value of a secret. @returns undefined when it is to be generated */
   readonly given: (secret: Secret) => Promise<string | undefined>;
-  readonly say: (line: string) => void;
-  /** Called before the values are written, and before each restart; it throws {@link Interrupted} when no other is to begin. @default never */
-  readonly checkpoint?: () => void;
 }
 
 export interface Rotated {
@@ -106,11 +110,51 @@ export function rotatable(fields: readonly string[]): readonly Secret[] {
   return [...new Set(fields)].map((field) => SECRETS.find((one) => one.field === field)!);
 }
 
-/** @throws Error when a secret was never there, when Vault refuses, or when a job is not well again in time: what is not yet restarted is named, and `gvfx secrets restart` goes on */
-export async function rotateSecrets(
+/** @throws Error if a secret is missing, Vault refuses, or a job is not healthy in time. It names the jobs left for `gvfx secrets restart` */
+export async function rotateSecrets(fields: readonly string[], options: RotateOptions): Promise<Rotated> {
+  const { env, vault, restarter, say } = options;
+  const restart = new RollingRestart(options);
+  let written: readonly string[] = [];
+  let readers: readonly JobName[] = [];
+  let backupPending = false;
+
+  const write = async (values: Map<Secret, string>): Promise<void> => {
+    written = await putSecrets(env, vault, values);
+    say(`written: ${written.join(", ")}`);
+    readers = readersOf(
+      env,
+      SECRETS.filter(({ field }) => written.includes(field)),
+    );
+    backupPending = written.includes("BACKUP_KEY");
+  };
+  // Not left to its schedule: until a run has changed the repository's key, a restore needs the old one.
+  const runBackup = async (): Promise<void> => {
+    backupPending = false;
+    readers = readers.filter((job) => job !== JOBS.backup);
+    say(`${JOBS.backup}: runs now, and changes the key of its repositories`);
+    await restarter.runNow(JOBS.backup);
+  };
+  const steps: Steps = [
+    async () => {
+      const values = await prepareValues(fields, options);
+      return [{ title: "write the new values", run: () => write(values) }];
+    },
+    () => restart.plan(readers),
+    () => (backupPending ? [{ title: "run a backup", run: runBackup }] : []),
+  ];
+  const restarted = await restart.run(steps).catch((error: Error) => {
+    if (backupPending)
+      error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; now: nomad job periodic force ${JOBS.backup}`;
+    throw error;
+  });
+  return { written, restarted, scheduled: SCHEDULED.filter((job) => readers.includes(job)) };
+}
+
+/** Checks that the secrets exist and their readers are healthy. @returns the new values */
+async function prepareValues(
   fields: readonly string[],
-  { env, vault, restarter, given, say, checkpoint = () => undefined }: RotateOptions,
-): Promise<Rotated> {
+  { env, vault, restarter, given }: RotateOptions,
+): Promise<Map<Secret, string>> {
   const secrets = rotatable(fields);
   const state = stateOf(env, await readPaths(env, vault));
   const absent = secrets.filter((secret) => state.secrets.find((one) => one.secret === secret)!.state !== "present");
@@ -124,36 +168,11 @@ export async function rotateSecrets(
       other.origin === "derived" &&
       derivationOf(other).of.some((field) => secrets.some((secret) => secret.field === field)),
   );
-  await mustBeWell(readersOf(env, [...secrets, ...following]), restarter);
+  await requireHealthy(readersOf(env, [...secrets, ...following]), restarter);
 
   const values = new Map<Secret, string>();
   for (const secret of secrets) values.set(secret, (await given(secret)) ?? generatedValue(secret.field));
-  checkpoint();
-  const written = await putSecrets(env, vault, values);
-  say(`written: ${written.join(", ")}`);
-
-  const readers = readersOf(
-    env,
-    SECRETS.filter(({ field }) => written.includes(field)),
-  );
-  const anotherBackupKey = written.includes("BACKUP_KEY");
-  const restarts = async (): Promise<readonly JobName[]> => {
-    const done = await restartJobs(readers, restarter, say, checkpoint);
-    if (anotherBackupKey) checkpoint();
-    return done;
-  };
-  const restarted = await restarts().catch((error: Error) => {
-    if (anotherBackupKey)
-      error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; now: nomad job periodic force ${JOBS.backup}`;
-    throw error;
-  });
-  if (anotherBackupKey) {
-    // Not left to its schedule: until a run has changed the repository's key, a restore needs the old one.
-    say(`${JOBS.backup}: runs now, and changes the key of its repositories`);
-    await restarter.runNow(JOBS.backup);
-  }
-  const scheduled = SCHEDULED.filter((job) => readers.includes(job) && !(anotherBackupKey && job === JOBS.backup));
-  return { written, restarted, scheduled };
+  return values;
 }
 
 /** Jobs that read a secret, in the order in which they are restarted. */
@@ -165,69 +184,100 @@ function readersOf(env: Environment, secrets: readonly Secret[]): readonly JobNa
 }
 
 /** A rotation repairs nothing: while one copy is not well, it could stop the last good one. */
-async function mustBeWell(jobs: readonly JobName[], restarter: Restarter): Promise<void> {
-  const ill: string[] = [];
+async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): Promise<void> {
+  const unhealthy: string[] = [];
   for (const job of jobs.filter((one) => !SCHEDULED.includes(one)))
-    if (!(await restarter.copies(job)).every(({ well }) => well)) ill.push(job);
+    if (!(await restarter.copies(job)).every(({ well }) => well)) unhealthy.push(job);
   for (const job of jobs.filter((one) => SCHEDULED.includes(one)))
     if (await restarter.underWay(job))
       throw new Error(
         `a run of ${job} is under way, and its secrets would change in the middle of it; nothing was done. Wait for its end: nomad job status ${job}`,
       );
-  if (ill.length > 0)
+  if (unhealthy.length > 0)
     throw new Error(
-      `${ill.join(", ")} ${ill.length === 1 ? "is" : "are"} not well, and a restart could take the last good copy; nothing was done. See why: gvfx why ${ill[0]}`,
+      `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} not well, and a restart could take the last good copy; nothing was done. See why: gvfx why ${unhealthy[0]}`,
     );
 }
 
 /**
- * In rounds, one copy of each job per round. Where jobs share a secret, a caller finds a server with its own value in every round but the last.
- * @returns those that had copies to restart
- * @throws Error when one is not well again in time, Interrupted at a checkpoint; either names what is left
+ * @returns the jobs that had replicas to restart
+ * @throws Error if one is not healthy in time, or Interrupted. Either names the jobs that are left
  */
-export async function restartJobs(
-  jobs: readonly JobName[],
-  restarter: Restarter,
-  say: (line: string) => void,
-  checkpoint: () => void = () => undefined,
-): Promise<readonly JobName[]> {
-  const queue = ORDER.filter((job) => jobs.includes(job));
-  const turns: { readonly job: JobName; readonly copy: string; readonly n: number; readonly of: number }[] = [];
-  for (const job of queue) {
-    const copies = await restarter.copies(job);
-    if (copies.length === 0) say(`${job}: does not run, and reads the new value when it starts`);
-    for (const [index, { id }] of copies.filter((copy) => copy.id !== "").entries())
-      turns.push({ job, copy: id, n: index + 1, of: copies.length });
-  }
-  turns.sort(
-    (a, b) =>
-      Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) ||
-      a.n - b.n ||
-      queue.indexOf(a.job) - queue.indexOf(b.job),
-  );
-  for (const [index, { job, copy, n, of }] of turns.entries()) {
-    try {
-      checkpoint();
-      const took =
-        job === JOBS.worker ? await handedOver(copy, of, restarter) : await replaced(job, copy, of, restarter);
-      say(
-        `${job}: ${of > 1 ? `copy ${n} of ${of} ` : ""}${job === JOBS.worker ? "handed over" : "restarted"} (${(took / 1_000).toFixed(1)} s)`,
-      );
-    } catch (error) {
-      const left = queue.filter((one) => turns.slice(index).some((turn) => turn.job === one));
-      const interrupted = error instanceof Interrupted;
-      const goOn = `${interrupted ? "Go on" : `See why: gvfx why ${job}; then go on`}: gvfx secrets restart ${left.join(" ")}`;
-      throw new (interrupted ? Interrupted : Error)(
-        `${(error as Error).message}\nThe new values are in Vault. Not yet restarted with them, or not all of their copies: ${left.join(", ")}. ${goOn}`,
-        { cause: error },
-      );
-    }
-  }
-  return queue.filter((job) => turns.some((turn) => turn.job === job));
+export function restartJobs(jobs: readonly JobName[], options: RestartOptions): Promise<readonly JobName[]> {
+  const restart = new RollingRestart(options);
+  return restart.run([() => restart.plan(jobs)]);
 }
 
-async function replaced(job: JobName, id: string, count: number, restarter: Restarter): Promise<number> {
-  return within(
+interface Replica {
+  readonly job: JobName;
+  readonly id: string;
+  /** From 1 to `count`. */
+  readonly round: number;
+  readonly count: number;
+}
+
+const listJobs = (replicas: readonly Replica[]): JobName[] =>
+  ORDER.filter((job) => replicas.some((replica) => replica.job === job));
+
+/** One replica of each job per round. Where jobs share a secret, a caller finds a server with its own value in every round but the last. */
+class RollingRestart {
+  private readonly replicas: Replica[] = [];
+
+  constructor(private readonly options: RestartOptions) {}
+
+  async plan(jobs: readonly JobName[]): Promise<Steps> {
+    const { restarter, say } = this.options;
+    for (const job of ORDER.filter((one) => jobs.includes(one))) {
+      const copies = await restarter.copies(job);
+      if (copies.length === 0) say(`${job}: does not run, and reads the new value when it starts`);
+      for (const [index, { id }] of copies.filter((copy) => copy.id !== "").entries())
+        this.replicas.push({ job, id, round: index + 1, count: copies.length });
+    }
+    // The sort is stable, so each round keeps ORDER.
+    this.replicas.sort((a, b) => Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) || a.round - b.round);
+    return this.replicas.map(({ job, id, round, count }) => ({
+      id,
+      title: `restart ${job}`,
+      downtime: needsDowntime(job) ? { reason: `restart ${job}`, atMost: RESTART_DOWNTIME } : undefined,
+      async run() {
+        const isWorker = job === JOBS.worker;
+        const took = await (isWorker
+          ? handOverWorker(id, count, restarter)
+          : replaceReplica(job, id, count, restarter));
+        const which = count > 1 ? `copy ${round} of ${count} ` : "";
+        say(`${job}: ${which}${isWorker ? "handed over" : "restarted"} (${(took / 1_000).toFixed(1)} s)`);
+      },
+    }));
+  }
+
+  /** @param steps include those of `plan` @returns the restarted jobs */
+  async run(steps: Steps): Promise<readonly JobName[]> {
+    const procedure: Procedure = {
+      claim: this.options.claim,
+      steps,
+      onFailure: (step, error) => this.explainFailure(step, error),
+      interruptMessage: "interrupted between two steps; nothing further was done",
+    };
+    await runProcedure(procedure, { trapInterrupt: this.options.say });
+    return listJobs(this.replicas);
+  }
+
+  private explainFailure(step: string, error: Error): void {
+    const index = this.replicas.findIndex(({ id }) => id === step);
+    if (index < 0) return;
+    const left = listJobs(this.replicas.slice(index));
+    const interrupted = error instanceof Interrupted;
+    const advice = interrupted ? "Go on" : `See why: gvfx why ${this.replicas[index].job}; then go on`;
+    throw new (interrupted ? Interrupted : Error)(
+      `${error.message}\nThe new values are in Vault. Not yet restarted with them, or not all of their copies: ${left.join(", ")}. ` +
+        `${advice}: gvfx secrets restart ${left.join(" ")}`,
+      { cause: error },
+    );
+  }
+}
+
+async function replaceReplica(job: JobName, id: string, count: number, restarter: Restarter): Promise<number> {
+  return actAndWait(
     restarter,
     `${job} has had fewer good copies than before`,
     () => restarter.stop(id),
@@ -239,9 +289,9 @@ async function replaced(job: JobName, id: string, count: number, restarter: Rest
 }
 
 /** The copy that holds the lease releases it when it stops, and its replacement takes it. */
-async function handedOver(id: string, count: number, restarter: Restarter): Promise<number> {
+async function handOverWorker(id: string, count: number, restarter: Restarter): Promise<number> {
   const held = (await restarter.leaseHolder()) === id;
-  return within(
+  return actAndWait(
     restarter,
     held ? "nobody has taken the worker's lease" : `${JOBS.worker} does not run again`,
     () => restarter.stop(id),
@@ -258,7 +308,7 @@ async function handedOver(id: string, count: number, restarter: Restarter): Prom
 }
 
 /** @returns milliseconds that it took */
-async function within(
+async function actAndWait(
   { clock }: Restarter,
   problem: string,
   act: () => Promise<void>,
@@ -266,7 +316,7 @@ async function within(
 ): Promise<number> {
   const began = clock.now();
   await act();
-  if (!(await pollUntil(done, Boolean, { ms: WELL_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock })))
-    throw new Error(`for ${WELL_WITHIN_MS / 1_000} s ${problem}`);
+  if (!(await pollUntil(done, Boolean, { ms: HEALTHY_WITHIN_MS, everyMs: POLL_INTERVAL_MS, clock })))
+    throw new Error(`for ${HEALTHY_WITHIN_MS / 1_000} s ${problem}`);
   return clock.now() - began;
 }

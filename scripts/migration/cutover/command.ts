@@ -13,7 +13,7 @@ import { listUnfinished, type HeldClaim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { cutoverLedger, cutoverWorld, dataMoveVerdict, type CutoverAccess } from "./cutover-world";
 import { planSchema, sha256, type Direction, type Plan } from "./entry";
-import { execute, type Execution } from "./executor";
+import { runCutover, type Execution } from "./procedure";
 import type { Ledger } from "./ledger";
 import { planCutover, type Planned } from "./planner";
 import { CUTOVER } from "./half-done";
@@ -25,11 +25,11 @@ import type { CutoverWorld } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
   /** @default the environment's */
-  readonly open?: (connection: Connection, access: CutoverAccess) => Opened;
+  readonly open?: (connection: Connection, access: CutoverAccess) => CutoverSession;
 }
 
 /** What a command works with; nothing is asked before it is called. */
-export interface Opened {
+export interface CutoverSession {
   readonly ledger: Ledger;
   readonly settings: CutoverSettings;
   dataMove(): Promise<string>;
@@ -42,7 +42,7 @@ export interface Opened {
 }
 
 /** A machine that has not answered by then is reported as such. */
-const LOOK_LIMIT_MS = 20_000;
+const CHECK_TIMEOUT_MS = 20_000;
 
 interface PlanFlags {
   readonly rollBack: boolean;
@@ -57,18 +57,22 @@ interface RunFlags {
 }
 
 export function cutoverCommand(environment: () => Environment, io: CutoverDependencies = {}): Command {
-  const { open = inEarnest } = io;
+  const { open = openCutover } = io;
   const command = new Command("cutover")
     .description("the move from legacy to Nomad in gated steps that can be stopped, resumed and undone anywhere")
     .addHelpText("after", CREDENTIALS);
   const run = createActionFactory(environment, io, {
     interrupt: { notice: () => "stopping at the next safe point; the same command continues from there" },
   });
-  const opened = ({ connection, logError: say, signal }: CommandContext): Opened => open(connection, { say, signal });
+  const opened = ({ connection, logError: say, signal }: CommandContext): CutoverSession =>
+    open(connection, { say, signal });
 
   /** With a signal of its own: an interrupt has aborted the task's signal. */
   const now = ({ connection }: CommandContext): Promise<string> => {
-    const { settings, world } = open(connection, { say: () => undefined, signal: AbortSignal.timeout(LOOK_LIMIT_MS) });
+    const { settings, world } = open(connection, {
+      say: () => undefined,
+      signal: AbortSignal.timeout(CHECK_TIMEOUT_MS),
+    });
     return Promise.resolve()
       .then(() => seeNow(world()))
       .then(
@@ -79,7 +83,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   const planned = async (
     { env, now }: CommandContext,
-    { ledger, settings, dataMove }: Opened,
+    { ledger, settings, dataMove }: CutoverSession,
     direction: Direction,
     data = false,
   ): Promise<Planned> => {
@@ -106,7 +110,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     const { logError, write, signal } = task;
     const here = opened(task);
     const { ledger, settings } = here;
-    mustBeAcceptable(accept, settings);
+    requireAcceptable(accept, settings);
     const plan =
       file === undefined
         ? await planned(task, here, direction, data)
@@ -119,7 +123,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     const { all } = cutoverSteps(settings);
     const world = here.world();
     logError(textPlan(plan, all));
-    const execution = await execute({
+    const execution = await runCutover({
       plan: plan.plan,
       ledger,
       world,
@@ -221,7 +225,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   return command;
 }
 
-function inEarnest(connection: Connection, access: CutoverAccess): Opened {
+function openCutover(connection: Connection, access: CutoverAccess): CutoverSession {
   return {
     ledger: cutoverLedger(connection),
     settings: cutoverSettings(connection.env),
@@ -264,7 +268,7 @@ function readPlan(file: string, direction: Direction, { commands }: CutoverSetti
 }
 
 /** @throws Error that names every step that may not be accepted */
-function mustBeAcceptable(accept: ReadonlyMap<string, string>, settings: CutoverSettings): void {
+function requireAcceptable(accept: ReadonlyMap<string, string>, settings: CutoverSettings): void {
   const acceptable = cutoverSteps(settings)
     .all.filter((step) => step.acceptable)
     .map(({ id }) => id);

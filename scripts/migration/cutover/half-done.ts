@@ -4,7 +4,7 @@ import type { Connection } from "../../systems/connection";
 import { cutoverLedger } from "./cutover-world";
 import type { Direction, Entry } from "./entry";
 import { cutoverSettings } from "./settings";
-import { situationOf } from "./situation";
+import { replayLedger } from "./state";
 import type { Step } from "./step";
 import { cutoverSteps } from "./steps/all";
 
@@ -16,7 +16,7 @@ export function isHalfDone(
   entries: readonly Entry[],
   steps: readonly Pick<Step<unknown>, "id" | "kind" | "restoresLegacy">[],
 ): boolean {
-  const { plan, finished } = situationOf(entries);
+  const { plan, finished } = replayLedger(entries);
   if (!plan || finished) return false;
   const changes = steps.filter(({ kind, restoresLegacy }) => kind === "change" && !restoresLegacy).map(({ id }) => id);
   let direction: Direction | undefined;

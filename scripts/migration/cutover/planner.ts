@@ -3,7 +3,7 @@
  * what performs it: a plan can be read, kept and compared before anything happens.
  */
 import { headOf, sha256, type Direction, type Entry, type Plan } from "./entry";
-import { situationOf, type Situation } from "./situation";
+import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
 export interface PlannedStep {
@@ -54,14 +54,14 @@ export const DATA_BACK = "data-back";
 
 export function planCutover(inputs: PlanInputs): Planned {
   const { environment, settings, entries, direction, now, order } = inputs;
-  const situation = situationOf(entries);
-  const goesOn = situation.plan?.direction === direction && !situation.finished;
+  const state = replayLedger(entries);
+  const goesOn = state.plan?.direction === direction && !state.finished;
   // Asked for once, the data goes back also when the command that goes on does not say so again.
-  const data = inputs.data === true || (goesOn && situation.plan?.data === true);
-  const problems = problemsOf(inputs, situation);
-  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(direction, situation) };
+  const data = inputs.data === true || (goesOn && state.plan?.data === true);
+  const problems = problemsOf(inputs, state);
+  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(direction, state) };
   const all = order[direction].filter(({ id }) => id !== DATA_BACK || data);
-  const steps = goesOn ? remaining(all, situation) : all;
+  const steps = goesOn ? remaining(all, state) : all;
   const plan = {
     parent: headOf(entries).hash,
     environment,
@@ -77,15 +77,15 @@ export function planCutover(inputs: PlanInputs): Planned {
   };
 }
 
-function isAtItsEnd(direction: Direction, { plan, finished, begunForward }: Situation): boolean {
+function isAtItsEnd(direction: Direction, { plan, finished, begunForward }: LedgerState): boolean {
   return plan?.direction === direction && finished && (direction === "forward" || begunForward.size === 0);
 }
 
 function problemsOf(
   { environment, retired, evidence, direction, data, commands }: PlanInputs,
-  situation: Situation,
+  state: LedgerState,
 ): string[] {
-  const { plan, finished } = situation;
+  const { plan, finished } = state;
   const problems: string[] = [];
   if (plan && plan.environment !== environment)
     problems.push(
@@ -97,7 +97,7 @@ function problemsOf(
       problems.push(
         `a roll-back was begun and is not done, and a cutover would go against it; end it: ${commands.rollBack}`,
       );
-    if (isAtItsEnd(direction, situation))
+    if (isAtItsEnd(direction, state))
       problems.push(
         `the cutover is done, since every step of it passed; to see it: ${commands.status}; to go back: ${commands.rollBack}`,
       );
@@ -109,7 +109,7 @@ function problemsOf(
   } else {
     if (!plan) problems.push(`nothing was cut over yet, so there is nothing to go back from: ${commands.status}`);
     // Legacy's data may be asked back later, and an earlier version may have left it where it was.
-    else if (isAtItsEnd(direction, situation) && !(data && evidence.dataMove === "pass"))
+    else if (isAtItsEnd(direction, state) && !(data && evidence.dataMove === "pass"))
       problems.push(
         `the roll-back is done, and nothing was begun since; to see it: ${commands.status}; to cut over again: ${commands.run}`,
       );
@@ -126,7 +126,7 @@ function problemsOf(
  * looks whether anything can be done at all. A change in the middle of which a run was killed is done again, and what was looked at
  * before it is not: with the legacy worker half stopped, nobody writes the rows that a check would wait for.
  */
-function remaining(all: readonly PlannedStep[], { passed, midway }: Situation): readonly PlannedStep[] {
+function remaining(all: readonly PlannedStep[], { passed, midway }: LedgerState): readonly PlannedStep[] {
   const lastChange = all.findLastIndex(({ id, kind }) => kind === "change" && passed.has(id));
   const begunChange = all.findLastIndex(({ id, kind }) => kind === "change" && midway.has(id));
   const from = Math.max(lastChange + 1, begunChange);

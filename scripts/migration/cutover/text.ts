@@ -1,8 +1,8 @@
 /** What a cutover says to people: plans, ends of runs, and how it stands. Pure. */
 import type { Direction, Entry, Plan } from "./entry";
-import type { Execution } from "./executor";
+import type { Execution } from "./procedure";
 import type { Planned } from "./planner";
-import { situationOf } from "./situation";
+import { replayLedger } from "./state";
 import type { CutoverSettings } from "./settings";
 import type { Step } from "./step";
 import type { CutoverSteps } from "./steps/all";
@@ -96,8 +96,8 @@ export function cutoverStatus(
   { order, all }: CutoverSteps,
   { commands }: CutoverSettings,
 ): CutoverStatus {
-  const situation = situationOf(entries);
-  const { plan, finished, passed, broken, stop } = situation;
+  const ledger = replayLedger(entries);
+  const { plan, finished, passed, broken, stop } = ledger;
   if (!plan)
     return {
       state: "none",

@@ -6,6 +6,8 @@ import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
+import { UserError } from "../../command/errors";
+import { withLocks } from "../../procedure/lock-lifetime";
 import { formatJson } from "../../command/json";
 import { EXIT } from "../../command/exit-codes";
 import { explain } from "../../data/convex/explain";
@@ -13,10 +15,11 @@ import type { Connection } from "../../systems/connection";
 import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
 import { endOver, keptMoves, lastMove } from "./last-move";
 import { moveWorld, type MoveAccess } from "./move-world";
-import { performMove, situationOf, undoMove, type MoverOptions } from "./mover";
+import { performMove, undoMove, type MoverOptions } from "./procedure";
+import { replayJournal } from "./state";
 import { PLAN } from "./plan";
 import { moveSettings } from "./settings";
-import { Refused, type MoveSettings } from "./step";
+import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
 import { lookAtEverything } from "./steps/preflight";
 import { moveStatus, textFreeze, textStatus } from "./text";
@@ -44,7 +47,7 @@ interface UndoFlags {
 }
 
 /** This machine's folder of moves, locked by this process, and a way to open the world. */
-interface Opened {
+interface LockedMoves {
   readonly folder: string;
   readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<World>;
 }
@@ -58,36 +61,31 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     },
   });
 
-  /** Opens the world, and keeps others away. */
-  const alone = async (
+  /** Locks this machine's journals before one of them is chosen. */
+  const withMovesLocked = async (
     { env, connection, variables, progress, say, signal }: CommandContext,
     appSource: string | undefined,
-    work: (opened: Opened) => Promise<number>,
+    work: (opened: LockedMoves) => Promise<number>,
   ): Promise<number> => {
     const folder = folderOf(env);
-    const release = lockMoves(folder);
-    try {
-      const open: Opened["open"] = ({ acceptMixedNumbers = false } = {}) =>
-        world(connection, {
-          checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
-          acceptMixedNumbers,
-          progress,
-          say: (line) => say(`     ${line}`),
-          signal,
-        });
-      return await work({ folder, open });
-    } finally {
-      release();
-    }
+    const open: LockedMoves["open"] = ({ acceptMixedNumbers = false } = {}) =>
+      world(connection, {
+        checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
+        acceptMixedNumbers,
+        progress,
+        say: (line) => say(`     ${line}`),
+        signal,
+      });
+    return withLocks({ mutex: () => ({ release: lockMoves(folder) }) }, () => work({ folder, open }));
   };
 
   /** Runs or undoes a move, then shows its status, also after an error: an operator must see whether legacy is stopped. */
-  const through = async (
+  const runAndReport = async (
     { json, write, logError, now }: CommandContext,
     mover: MoverOptions,
     what: () => Promise<void>,
   ): Promise<number> => {
-    const told = (error?: unknown): void => {
+    const printStatus = (error?: unknown): void => {
       const status = moveStatus(mover.journal.entries(), mover.settings, now());
       if (json) write(formatJson({ ...status, error: error === undefined ? null : explain(error) }));
       else if (error === undefined) write(textStatus(status));
@@ -97,11 +95,12 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       await what();
     } catch (error) {
       if (!json) logError(`Stopped: ${mover.signal.aborted ? "interrupted" : explain(error)}`);
-      told(error);
+      printStatus(error);
       if (mover.signal.aborted) return EXIT.interrupted;
-      return error instanceof Refused ? EXIT.failed : EXIT.error;
+      // A conflicting claim is no failed check of the move, and was released with exit code 2.
+      return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
     }
-    told();
+    printStatus();
     return EXIT.ok;
   };
 
@@ -134,21 +133,21 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     .addHelpText("after", HELP)
     .action(
       run((task, flags: Flags) =>
-        alone(task, flags.appSource, async ({ folder, open }) => {
+        withMovesLocked(task, flags.appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const settings = moveSettings(env);
           const kept = keptMoves(folder);
           const last = lastMove(kept);
           const unfinished =
-            last && ["open", "undoing"].includes(situationOf(last.journal.entries()).state) ? last.id : undefined;
+            last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
           if (flags.dryRun && flags.resume)
-            throw new Refused([
+            throw refusal([
               `--dry-run begins nothing and --resume goes on: give one of them. How the move stands: ${settings.commands.move} status`,
             ]);
           if (flags.dryRun) return dryRun(task, await open(flags), flags);
           if (flags.resume && !unfinished) await endOver(kept, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
-            throw new Refused([
+            throw refusal([
               unfinished
                 ? `the data move ${unfinished} has not ended; take it up (${settings.commands.resume}) or go back (${settings.commands.undo}). ` +
                   `See: ${settings.commands.move} status`
@@ -157,36 +156,41 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           const id = unfinished ?? freshId(folder, now());
           const journal = new JournalFile(join(folder, id), now);
           const [start] = journal.entries();
-          if (start?.event === "start") mustBeAsBegun(flags, start.options, id, settings.commands);
+          if (start?.event === "start") requireSameOptions(flags, start.options, id, settings.commands);
           const opened = await open(start?.event === "start" ? start.options : flags);
           if (!start)
             journal.append({ event: "start", move: id, environment: env.name, options: optionsOf(flags, opened) });
           else if (start.event === "start" && start.options.app !== opened.app.name)
-            throw new Refused([
+            throw refusal([
               `the data move ${id} was begun with the app's functions from ${start.options.app}, ` +
                 `and would go on with ${opened.app.name}; give the same again (--app-source, dataMove.app), or go back: ` +
                 `${settings.commands.undo}`,
             ]);
-          if (situationOf(journal.entries()).state === "undoing")
-            throw new Refused([`the data move ${id} is being undone; finish that: ${settings.commands.undo}`]);
+          if (replayJournal(journal.entries()).state === "undoing")
+            throw refusal([`the data move ${id} is being undone; finish that: ${settings.commands.undo}`]);
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
           const mover = { world: opened, settings, journal, folder: join(folder, id), progress, say, signal };
-          const status = await through(task, mover, () => performMove(mover));
-          if (status === EXIT.ok) keepRecord(join(folder, id), (await opened.keys.evidence()).record);
+          const status = await runAndReport(task, mover, () => performMove(mover));
+          if (status === EXIT.ok) saveRecord(join(folder, id), (await opened.keys.evidence()).record);
           return status;
         }),
       ),
     );
 
   /** A move continues with the options that it was begun with: a new one would be ignored, or count for the remaining steps only. */
-  const mustBeAsBegun = (flags: Flags, begun: MoveOptions, id: string, commands: MoveSettings["commands"]): void => {
+  const requireSameOptions = (
+    flags: Flags,
+    begun: MoveOptions,
+    id: string,
+    commands: MoveSettings["commands"],
+  ): void => {
     const added = [
       ...(flags.replaceEverything && !begun.replaceEverything ? ["--replace-everything"] : []),
       ...(flags.appCannotTrade && !begun.appCannotTrade ? ["--app-cannot-trade"] : []),
       ...(flags.acceptMixedNumbers && !begun.acceptMixedNumbers ? ["--accept-mixed-numbers"] : []),
     ];
     if (added.length > 0)
-      throw new Refused([
+      throw refusal([
         `the data move ${id} was begun without ${added.join(" and ")}, and goes on as it was begun, ` +
           `so ${added.length > 1 ? "they" : "it"} would be ignored; ` +
           `leave ${added.length > 1 ? "them" : "it"} out, or go back and begin anew: ${commands.undo}; ` +
@@ -205,7 +209,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       [
         ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
         "",
-        problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : new Refused(problems).message,
+        problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : refusal(problems).message,
       ].join("\n"),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
@@ -264,15 +268,15 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     )
     .action(
       run((task, { giveUpNewWrites, tradingHaltedByHand }: UndoFlags, command: Command) =>
-        alone(task, command.optsWithGlobals<Flags>().appSource, async ({ folder, open }) => {
+        withMovesLocked(task, command.optsWithGlobals<Flags>().appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const last = lastMove(keptMoves(folder, now));
-          if (!last) throw new Refused([`no data move of "${env.name}" was ever begun on this machine`]);
+          if (!last) throw refusal([`no data move of "${env.name}" was ever begun on this machine`]);
           const { id, journal } = last;
-          const { state } = situationOf(journal.entries());
-          if (state === "undone") throw new Refused([`the data move ${id} is undone already`]);
+          const { state } = replayJournal(journal.entries());
+          if (state === "undone") throw refusal([`the data move ${id} is undone already`]);
           if (state === "finished" && !giveUpNewWrites)
-            throw new Refused([
+            throw refusal([
               `the data move ${id} is finished, and the legacy processes have written into the platform's Convex since. ` +
                 `To go back and give that up: ${moveSettings(env).commands.undo} --give-up-new-writes; to take it along: ` +
                 `export it and import it into legacy's (docs/data-move.md)`,
@@ -287,7 +291,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             say,
             signal,
           };
-          return through(task, mover, () => undoMove(mover, giveUpNewWrites, tradingHaltedByHand));
+          return runAndReport(task, mover, () => undoMove(mover, giveUpNewWrites, tradingHaltedByHand));
         }),
       ),
     );
@@ -302,7 +306,7 @@ const optionsOf = ({ replaceEverything, appCannotTrade, acceptMixedNumbers }: Fl
 });
 
 /** Kept beside the journal, for operators without access to Consul. */
-function keepRecord(folder: string, record: string | undefined): void {
+function saveRecord(folder: string, record: string | undefined): void {
   if (record === undefined) return;
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileSync(join(folder, "record.json"), `${record}\n`, { mode: 0o600 });

@@ -1,5 +1,6 @@
 /** How long each step of a move may keep the worker stopped before the guardian pages. */
 import { Duration } from "../../../contracts/units";
+import type { Downtime } from "../../procedure/step";
 import { PLAN } from "./plan";
 import type { Step, StepContext } from "./step";
 
@@ -11,8 +12,8 @@ const TRIAL_EXPORTS = 10;
 const indexOf = (id: Step["id"]): number => PLAN.findIndex((step) => step.id === id);
 
 /** Also bounds the step's undo. @returns undefined outside the span from the worker's stop to its first write */
-export function downtimeOf({ id }: Step, { settings, maybe }: StepContext): Duration | undefined {
+export function downtimeOf({ id }: Step, { settings, maybe }: StepContext, reason: string): Downtime | undefined {
   if (indexOf(id) < indexOf("stop") || indexOf(id) > indexOf("writing")) return undefined;
-  if (id === "writing") return settings.writesWithin;
-  return BASE.plus(Duration.seconds(Math.ceil(TRIAL_EXPORTS * (maybe("trial")?.seconds ?? 0))));
+  if (id === "writing") return { reason, atMost: settings.writesWithin };
+  return { reason, atMost: BASE.plus(Duration.seconds(Math.ceil(TRIAL_EXPORTS * (maybe("trial")?.seconds ?? 0)))) };
 }

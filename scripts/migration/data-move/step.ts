@@ -88,17 +88,12 @@ export interface Step<K extends keyof Facts = keyof Facts> {
   readonly undoneLate?: boolean;
 }
 
-/** The move cannot go on. Each problem says what is wrong, why, and how to mend it. */
-export class Refused extends UserError {
-  override readonly name = "Refused";
-  /** @param next what to do once all problems are mended, where they have that in common */
-  constructor(problems: readonly string[], next?: string) {
-    const [first, ...more] = problems;
-    const all = problems.map((problem) => `  - ${problem}`);
-    const said = more.length === 0 ? [first] : [`${problems.length} things stand in the way:`, ...all];
-    super([...said, ...(next === undefined ? [] : [`  ${next}`])].join("\n"));
-  }
+/**
+ * @param problems each says what is wrong, why, and how to fix it
+ * @param next what to do once all of them are fixed
+ */
+export function refusal(problems: readonly string[], next?: string): UserError {
+  const list = problems.map((problem) => `  - ${problem}`);
+  const lines = problems.length > 1 ? [`${problems.length} things stand in the way:`, ...list] : problems;
+  return new UserError([...lines, ...(next === undefined ? [] : [`  ${next}`])].join("\n"), { problems });
 }
-
-/** A refusal of an undo step that came before its first change. */
-export class RefusedUnchanged extends Refused {}

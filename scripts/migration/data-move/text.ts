@@ -1,14 +1,14 @@
 /** A move's situation, for people. */
 import { formatElapsed } from "../../command/format";
 import type { Entry } from "./journal";
-import { HALT_AGAIN, situationOf, thawBegan, type MoveSituation } from "./mover";
+import { HALT_AGAIN, replayJournal, thawBegan, type JournalState } from "./state";
 import { PLAN } from "./plan";
 import { freezeOf, secondsBetween } from "./record";
 import type { MoveSettings } from "./step";
 
 export interface MoveStatus {
   readonly move: string;
-  readonly state: MoveSituation["state"];
+  readonly state: JournalState["state"];
   readonly app: string;
   readonly steps: readonly {
     readonly step: string;
@@ -16,7 +16,7 @@ export interface MoveStatus {
     readonly state: "done" | "begun" | "undone" | "waiting";
     readonly seconds: number | undefined;
   }[];
-  readonly failure: MoveSituation["failure"];
+  readonly failure: JournalState["failure"];
   /** What lasts at this moment. */
   readonly now: { readonly halted: boolean; readonly stopped: boolean };
   /** How long trading was, or has been, halted, in seconds; by an undo after the thaw, since then. */
@@ -34,7 +34,7 @@ export function moveStatus(
 ): MoveStatus {
   const [start] = entries;
   if (start?.event !== "start") throw new Error("the journal does not begin with the start of a move; look at it");
-  const situation = situationOf(entries);
+  const situation = replayJournal(entries);
   const { state, done, begun, undone, times, failure } = situation;
   const freeze = freezeOf(times);
   // What an undo gave back is over at its end.
@@ -81,7 +81,7 @@ export function moveStatus(
   };
 }
 
-function nextCommands(situation: MoveSituation, { resume, undo }: MoveSettings["commands"]): string[] {
+function nextCommands(situation: JournalState, { resume, undo }: MoveSettings["commands"]): string[] {
   if (situation.state === "undoing") return [`finish going back: ${undo}`];
   if (situation.state !== "open") return [];
   if (!thawBegan(situation)) return [`take it up again: ${resume}`, `or go back: ${undo}`];
@@ -91,7 +91,7 @@ function nextCommands(situation: MoveSituation, { resume, undo }: MoveSettings["
   ];
 }
 
-const STATES: Readonly<Record<MoveSituation["state"], string>> = {
+const STATES: Readonly<Record<JournalState["state"], string>> = {
   open: "not finished",
   undoing: "being undone",
   undone: "undone",

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { fail, pass } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
 import { lastMove, type KeptMove } from "../../data-move/last-move";
-import { isMoveHalfDone, situationOf, undoMove, type MoverOptions } from "../../data-move/mover";
+import { undoMove, type MoverOptions } from "../../data-move/procedure";
+import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { recordMove } from "../../data-move/record";
 import { writersElsewhere } from "../../data-move/steps/source";
 import type { Evidence } from "../../data-move/world";
@@ -65,7 +66,7 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
     );
   const { id, journal } = last;
   const options = await mover(last);
-  const isUndone = situationOf(journal.entries()).state === "undone";
+  const isUndone = replayJournal(journal.entries()).state === "undone";
   try {
     if (!isUndone) await undoMove(options, true);
   } catch (error) {

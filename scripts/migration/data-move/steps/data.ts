@@ -1,7 +1,7 @@
 /** The data itself: exported, checked, imported, and proven to be the same. */
 import { rm } from "node:fs/promises";
 import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
-import { Refused, type Step, type StepContext } from "../step";
+import { refusal, type Step, type StepContext } from "../step";
 import type { Timescale } from "../world";
 import { stillFrozen } from "./freeze";
 import { asPreflightSaw, databaseInUse, foundFromHost } from "./source";
@@ -18,10 +18,9 @@ export const exportData: Step<"export"> = {
     const path = file("legacy.zip");
     await world.source.exportTo(path);
     const { problems, ...report } = await world.snapshots.validate(path);
-    if (problems.length > 0)
-      throw new Refused(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+    if (problems.length > 0) throw refusal(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
     if (!report.files)
-      throw new Refused([
+      throw refusal([
         `${path} holds no files (_storage), although it was exported with them: the model artefacts would be lost; repeat, and see the CLI's output above`,
       ]);
     const { counts } = fact("quiet");
@@ -30,7 +29,7 @@ export const exportData: Step<"export"> = {
       (table) => !table.startsWith("_") && (counts[table] ?? 0) !== (exported.get(table) ?? 0),
     );
     if (different.length > 0)
-      throw new Refused(
+      throw refusal(
         listed(
           different.map(
             (table) =>
@@ -82,7 +81,7 @@ export const validate: Step<"validate"> = {
     );
     wrong.push(...surplus.map((name) => `${name}: ${counts.get(name)} rows, and the snapshot has no such table`));
     wrong.push(...(await world.target.compare(file)));
-    if (wrong.length > 0) throw new Refused(listed(wrong));
+    if (wrong.length > 0) throw refusal(listed(wrong));
     return { tables: tables.length };
   },
 };
@@ -96,7 +95,7 @@ export const compare: Step<"compare"> = {
     const again = file("again.zip");
     await world.target.exportTo(again);
     const diffs = await world.snapshots.diff(original, again);
-    if (diffs.length > 0) throw new Refused(listed(diffs.map((diff) => differs(diff, "by the import"))));
+    if (diffs.length > 0) throw refusal(listed(diffs.map((diff) => differs(diff, "by the import"))));
     await rm(again, { force: true });
     return {
       tables: tables.length,
@@ -139,9 +138,9 @@ export const moveTimescale: Step<"timescale"> = {
     const step = progress.step("copy the database of TIMESCALE_URL");
     await timescale.copy();
     const { wrong, tables, rows } = await compareDatabases(timescale);
-    if (wrong.length > 0) throw new Refused(listed(wrong));
+    if (wrong.length > 0) throw refusal(listed(wrong));
     if (tables === 0)
-      throw new Refused([
+      throw refusal([
         "the database of TIMESCALE_URL has no tables although the app uses it, so nothing was copied. Fix: correct dataMove.timescale.schema, and resume the move",
       ]);
     step.done(`${tables} tables`);
@@ -157,7 +156,7 @@ export const moveTimescale: Step<"timescale"> = {
     if (!maybe("preflight")?.timescale || left() || !timescale) return;
     const inUse = await databaseInUse(context, await timescale.targetUrl());
     if (inUse.length > 0)
-      throw new Refused(inUse, `The platform's database was not emptied. Then go on: ${settings.commands.undo}`);
+      throw refusal(inUse, `The platform's database was not emptied. Then go on: ${settings.commands.undo}`);
     await timescale.clear();
     // Also where they were empty: the app makes its tables when it starts, and not again.
     const before = maybe("keep-target")?.database;
@@ -189,7 +188,7 @@ async function compareDatabases(
  * Exports legacy's Convex again, and compares it byte by byte with the first export. Compares legacy's database of
  * TIMESCALE_URL with its copy. Unlike counts, that shows rows that were changed in place. Takes as long as the first export.
  * @param database whether to compare the database too. @default whether it was moved
- * @throws Refused when either has changed; then the second export stays beside the first
+ * @throws UserError when either has changed; then the second export stays beside the first
  */
 export async function stillAsExported(
   context: StepContext,
@@ -203,7 +202,7 @@ export async function stillAsExported(
   const changed = diffs.map((diff) => differs(diff, "since the export"));
   if (database) changed.push(...(await compareDatabases(world.timescale!)).wrong);
   if (changed.length > 0)
-    throw new Refused(
+    throw refusal(
       listed(changed),
       `Legacy's data was changed after it was copied, so the copy is out of date. ` +
         `Another client writes into it although worker and API are stopped. ` +
@@ -212,7 +211,7 @@ export async function stillAsExported(
   await rm(again, { force: true });
 }
 
-/** An empty export is a valid snapshot. @param counts taken before the export @throws Refused when a table with rows has none in it */
+/** An empty export is a valid snapshot. @param counts taken before the export @throws UserError when a table with rows has none in it */
 export function requireExportedRows(
   path: string,
   tables: readonly SnapshotTable[],
@@ -221,7 +220,7 @@ export function requireExportedRows(
   const exported = new Set(tables.filter(({ documents }) => documents > 0).map(({ name }) => name));
   const missing = [...counts].filter(([name, rows]) => rows > 0 && !name.startsWith("_") && !exported.has(name));
   if (missing.length > 0)
-    throw new Refused([
+    throw refusal([
       `${path} has no rows of ${missing.map(([name]) => name).join(", ")}, which would be lost when the platform's Convex is replaced. ` +
         `Fix: check that Convex's log, and repeat the command`,
     ]);

@@ -1,7 +1,8 @@
 /** Stops the writers in an order that leaves nothing half done: trading, open orders, worker, API. */
 import { pollUntil } from "../../../command/poll";
 import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
-import { Refused, RefusedUnchanged, type Step, type StepContext } from "../step";
+import { UserError } from "../../../command/errors";
+import { refusal, type Step, type StepContext } from "../step";
 import { asPreflightSaw, filesElsewhere, requireRunning, startWriters, switchesOn, writersElsewhere } from "./source";
 import { TradingImpossible, type KillSwitch, type World } from "../world";
 import { WRITERS } from "../../../systems/legacy/types";
@@ -28,12 +29,12 @@ export const noteTrading: Step<"note-trading"> = {
       return { agents, killSwitch, impossible: null };
     } catch (error) {
       if (!(error instanceof TradingImpossible)) throw error;
-      if (!options.appCannotTrade) throw new Refused([unreadable(error)]);
+      if (!options.appCannotTrade) throw refusal([unreadable(error)]);
       const [values, host] = await Promise.all([
         effectiveValues(world.host, settings, TIMESCALE_SWITCHES),
         world.host.inspect(),
       ]);
-      if (switchesOn(values, host).some(({ key }) => key === RL_OPS_KEY)) throw new Refused([tradesAllTheSame]);
+      if (switchesOn(values, host).some(({ key }) => key === RL_OPS_KEY)) throw refusal([tradesAllTheSame]);
       say(`there is no kill switch to throw: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -114,7 +115,7 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
  * Halts trading before an undo after the thaw stops anything: legacy trades again, and its orders go back to those at the freeze.
  * @param byHand the operator states that trading is halted and no order is open: what fails here is reported, and passed over
  * @returns an operator's emergency stop, which must outlast the undo
- * @throws Refused while orders are open, or when the API does not do it
+ * @throws UserError while orders are open, or when the API does not do it
  */
 export async function haltAgain(context: StepContext, byHand: boolean): Promise<KillSwitch | undefined> {
   const {
@@ -148,12 +149,12 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
       );
       return emergency;
     }
-    throw new (reachedApi ? Refused : RefusedUnchanged)([
+    const problem =
       `${why}\n  Nothing was stopped yet: legacy's own Convex knows nothing of orders since the thaw. ` +
-        `Mend that (the legacy API's log is backend-api.log), and repeat; ` +
-        `or halt trading and settle or cancel every open order at the exchange by hand, and state that: ` +
-        `${settings.commands.undo} ${HALTED_BY_HAND}`,
-    ]);
+      `Mend that (the legacy API's log is backend-api.log), and repeat; ` +
+      `or halt trading and settle or cancel every open order at the exchange by hand, and state that: ` +
+      `${settings.commands.undo} ${HALTED_BY_HAND}`;
+    throw new UserError(problem, { problems: [problem], unchanged: !reachedApi });
   }
 }
 
@@ -178,7 +179,7 @@ export const orders: Step<"orders"> = {
   run: async (context) => ({ reconciled: await settleOrders(context, "take the move up again, or undo it") }),
 };
 
-/** @param next what to do once the orders are settled. @returns how many were open. @throws Refused when some still are after the time for it */
+/** @param next what to do once the orders are settled. @returns how many were open. @throws UserError when some still are after the time for it */
 async function settleOrders({ world, settings, say, signal }: StepContext, next: string): Promise<number> {
   const until = world.clock.now().getTime() + settings.ordersWithin.milliseconds;
   let most = 0;
@@ -188,7 +189,7 @@ async function settleOrders({ world, settings, say, signal }: StepContext, next:
     most = Math.max(most, checked);
     if (checked === 0) return most;
     if (world.clock.now().getTime() >= until)
-      throw new Refused([await openOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
+      throw refusal([await openOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
     say(
       `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be asked of the exchange)` : ""}`,
     );
@@ -229,7 +230,7 @@ export const stop: Step<"stop"> = {
     const running = maybe("preflight")?.running ?? [];
     // The platform's Convex is emptied after this: nobody may be left on it.
     const files = await filesElsewhere(context);
-    if (files.length > 0) throw new Refused(files, `Nothing was started. Then go on: ${settings.commands.undo}`);
+    if (files.length > 0) throw refusal(files, `Nothing was started. Then go on: ${settings.commands.undo}`);
     // Legacy's own Convex still has the runs that the freeze cut off. They would block the app's ingest for half an hour.
     if ((await world.host.inspect()).writers.worker.running === undefined)
       await world.source
@@ -239,7 +240,7 @@ export const stop: Step<"stop"> = {
     if (running.includes("api")) await untilHealthy(world, signal);
     await requireRunning(world, running);
     const writers = await writersElsewhere(context);
-    if (writers.length > 0) throw new Refused(writers, `Then go on: ${settings.commands.undo}`);
+    if (writers.length > 0) throw refusal(writers, `Then go on: ${settings.commands.undo}`);
   },
 };
 
@@ -252,13 +253,13 @@ export async function mustBeDead({ host, api }: World, when: string): Promise<vo
       ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
     );
   });
-  if (alive.length > 0) throw new Refused(alive);
+  if (alive.length > 0) throw refusal(alive);
   const answers = await api.healthy().then(
     () => true,
     () => false,
   );
   if (answers)
-    throw new Refused([
+    throw refusal([
       `no process of the legacy API runs on its host, but its port still answers: another program serves it, and may write. Find out which program listens there`,
     ]);
 }
@@ -289,13 +290,13 @@ export const quiet: Step<"quiet"> = {
     const after = await seen(world);
     const changes = changesBetween(before, after);
     if (changes.length > 0)
-      throw new Refused([
+      throw refusal([
         `legacy's Convex changed within ${settings.quietFor} although worker and API are stopped (${changes.join(", ")}): ` +
           `another client writes, and the move would lose its rows. ` +
           `Find it (the tailnet's other machines, a cron job, Convex's own scheduled functions), stop it, and resume the move`,
       ]);
     if (Object.keys(after.counts).length === 0)
-      throw new Refused([
+      throw refusal([
         "legacy's Convex reports no rows although it had some in the preflight, so the move would copy nothing. Fix: check its log and storage, and resume the move",
       ]);
     return after;
@@ -324,7 +325,7 @@ function changesBetween(before: Seen, after: Seen): string[] {
   ];
 }
 
-/** Checks that nothing was written since the export. @throws Refused when the copy is out of date */
+/** Checks that nothing was written since the export. @throws UserError when the copy is out of date */
 export async function stillFrozen({ world, fact, settings }: StepContext): Promise<void> {
   const anew = `${settings.commands.undo}; then ${settings.commands.move}`;
   await mustBeDead(
@@ -333,7 +334,7 @@ export async function stillFrozen({ world, fact, settings }: StepContext): Promi
   );
   const changes = changesBetween(fact("quiet"), await seen(world));
   if (changes.length > 0)
-    throw new Refused([
+    throw refusal([
       `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Begin anew: ${anew}`,
     ]);
 }

@@ -8,7 +8,7 @@ import {
 } from "../../../systems/legacy/variables";
 import { setsKey } from "../env-file";
 import type { EnvFile, Facts } from "../facts";
-import { Refused, type MoveSettings, type Step, type StepContext } from "../step";
+import { refusal, type MoveSettings, type Step, type StepContext } from "../step";
 import { tradesAllTheSame, unreadable } from "./freeze";
 import { foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
 import { TradingImpossible, type World } from "../world";
@@ -21,7 +21,7 @@ export const preflight: Step<"preflight"> = {
   readOnly: true,
   async run(context) {
     const { facts, problems } = await lookAtEverything(context);
-    if (problems.length > 0 || !facts) throw new Refused(problems);
+    if (problems.length > 0 || !facts) throw refusal(problems);
     return facts;
   },
 };

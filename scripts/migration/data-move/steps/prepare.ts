@@ -1,6 +1,6 @@
 /** What takes long and can be done while everything still runs, so the freeze is short. */
 import { rm } from "node:fs/promises";
-import { Refused, type Step } from "../step";
+import { refusal, type Step } from "../step";
 import { listed, requireExportedRows } from "./data";
 
 /** The freeze has two of these: what is wrong with them, an old backend say, is known while everybody trades. */
@@ -18,10 +18,9 @@ export const trial: Step<"trial"> = {
     const seconds = (world.clock.now().getTime() - began) / 1_000;
     const { problems, tables } = await world.snapshots.validate(path);
     await rm(path, { force: true });
-    if (problems.length > 0)
-      throw new Refused(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+    if (problems.length > 0) throw refusal(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
     if (!tables.some(({ documents }) => documents > 0))
-      throw new Refused([
+      throw refusal([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
@@ -45,7 +44,7 @@ export const keepTarget: Step<"keep-target"> = {
     // The way back is only as good as this file.
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw new Refused([
+      throw refusal([
         `the export of the platform's Convex (${path}) cannot be relied on as the way back: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
@@ -87,7 +86,7 @@ export const variables: Step<"variables"> = {
     const stored = await world.target.environment();
     const missing = set.filter((name) => values.has(name) && !stored.has(name));
     if (missing.length > 0)
-      throw new Refused([
+      throw refusal([
         `the platform's Convex did not store ${missing.join(", ")}, which the app's functions read. Fix: check its log, and resume the move`,
       ]);
     return { set };

@@ -1,6 +1,6 @@
 /** Checks that the legacy host is still on its own Convex, and no other client on the platform's. */
 import { existsSync } from "node:fs";
-import { Refused, type MoveSettings, type StepContext } from "../step";
+import { refusal, type MoveSettings, type StepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
 import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../systems/legacy/variables";
 import type { Owners, World } from "../world";
@@ -34,7 +34,7 @@ export function switchesOn(values: Readonly<Record<string, string>>, host: HostS
 /**
  * The legacy host may resolve a name differently: its processes must not be pointed at a Convex without the data.
  * @param imported whether it has this move's import: before that both may have none, which proves nothing
- * @throws Refused unless the legacy host finds at dataMove.convexUrl the Convex that this machine imported into
+ * @throws UserError unless the legacy host finds at dataMove.convexUrl the Convex that this machine imported into
  */
 export async function foundFromHost(
   { world, settings }: Pick<StepContext, "world" | "settings">,
@@ -45,20 +45,20 @@ export async function foundFromHost(
   const [here, there] = await Promise.all([
     world.target.imports(),
     world.importsFromHost(convexUrl).catch((error: Error) => {
-      throw new Refused([
+      throw refusal([
         `the legacy host cannot show that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${look}`,
       ]);
     }),
   ]);
   if (imported && here.length === 0)
-    throw new Refused([
+    throw refusal([
       `the platform's Convex, ${world.target.address}, shows no completed import, ` +
         `although this move has just imported into it. Its imports identify it, ` +
         `so nobody knows whether the legacy host finds it at ${convexUrl}. See its log; ` +
         `then go back and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);
   if (here.join() !== there.join())
-    throw new Refused([
+    throw refusal([
       `what the legacy host finds at ${convexUrl} (dataMove.convexUrl) is another Convex than the platform's, ${world.target.address}: of completed imports it has ${there.length}${there.length > 0 ? `, ${there.at(-1)} among them` : ""}, and the platform's ${here.length}${here.length > 0 ? `, ${here.at(-1)} among them` : ""}. The legacy processes would write into the wrong one. ${look}`,
     ]);
 }
@@ -79,10 +79,10 @@ export function ownerProblems(owners: Owners, { commands }: MoveSettings): strin
   ];
 }
 
-/** @throws Refused while the platform's worker or API writes into what would be replaced, or when nobody can say */
+/** @throws UserError while the platform's worker or API writes into what would be replaced, or when nobody can say */
 export async function ownedByLegacy({ keys }: World, settings: MoveSettings): Promise<void> {
   const problems = ownerProblems(await keys.owners(), settings);
-  if (problems.length > 0) throw new Refused(problems);
+  if (problems.length > 0) throw refusal(problems);
 }
 
 /**
@@ -98,7 +98,7 @@ export async function startWriters(
     // Without that key nobody but legacy can run it.
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await world.host.stop("worker");
-    throw new Refused([
+    throw refusal([
       `worker-owner is ${worker}, and the legacy worker starts as the owner alone: beside another one it would trade twice. ` +
         `${done || "Nothing was started"}; give it to legacy, and repeat: ${settings.commands.giveBack}`,
     ]);
@@ -109,12 +109,12 @@ export async function startWriters(
   if (startsWorker) await mustOwn("It was stopped again");
 }
 
-/** A process may exit right after its start. @throws Refused when one of `wanted` is not running */
+/** A process may exit right after its start. @throws UserError when one of `wanted` is not running */
 export async function requireRunning({ host }: World, wanted: readonly Writer[]): Promise<void> {
   const { writers } = await host.inspect();
   const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
   if (stopped.length > 0)
-    throw new Refused(
+    throw refusal(
       stopped.map(
         (writer) =>
           `the legacy ${writer} is not running although it was started. Fix: check its log on the legacy host`,
@@ -124,13 +124,13 @@ export async function requireRunning({ host }: World, wanted: readonly Writer[])
 
 /**
  * Before legacy goes back to its own Convex: nothing of it was lost since the move.
- * @throws Refused with what differs from the snapshot that was kept
+ * @throws UserError with what differs from the snapshot that was kept
  */
 export async function hasWhatWasKept({ world, fact, settings, say }: StepContext): Promise<void> {
   const { file, tables } = fact("export");
   const mend = `bring back what was kept, and repeat: ${settings.commands.import("legacy", file)}`;
   const counts = await world.source.counts().catch((error: Error) => {
-    throw new Refused([
+    throw refusal([
       `legacy's own Convex (${world.source.address}) does not answer, and legacy would go back to it: ${error.message}. Nothing was changed; start it, and repeat`,
     ]);
   });
@@ -141,7 +141,7 @@ export async function hasWhatWasKept({ world, fact, settings, say }: StepContext
   );
   if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
   if (wrong.length > 0)
-    throw new Refused([
+    throw refusal([
       `legacy's own Convex has not what it had when its data was moved (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed; ${mend}`,
     ]);
   say(`legacy's own Convex has what was kept of it: ${tables.length} tables`);
@@ -222,7 +222,7 @@ async function anotherEvidence({ world, fact }: StepContext): Promise<string[]> 
 /**
  * A move that is resumed may be hours old. Before legacy stops, and before the platform's Convex is
  * replaced, what preflight saw must still be true.
- * @throws Refused with everything that has changed
+ * @throws UserError with everything that has changed
  */
 export async function asPreflightSaw(context: StepContext): Promise<void> {
   const { world, settings, fact, attempts } = context;
@@ -252,7 +252,7 @@ export async function asPreflightSaw(context: StepContext): Promise<void> {
       );
   }
   if (problems.length > 0)
-    throw new Refused(
+    throw refusal(
       problems,
       `Things have changed since this move began, so it stopped and changed nothing more. ` +
         `Find out why, then go back and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,

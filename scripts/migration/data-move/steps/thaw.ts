@@ -3,7 +3,7 @@ import { pollUntil } from "../../../command/poll";
 import { CONVEX_KEY, TIMESCALE_KEY, effectiveValues } from "../../../systems/legacy/variables";
 import { withAssignmentsOf, withValues } from "../env-file";
 import { evidenceRecord, recordMove } from "../record";
-import { Refused, type Step, type StepContext } from "../step";
+import { refusal, type Step, type StepContext } from "../step";
 import { WRITERS } from "../../../systems/legacy/types";
 import { requireExportedRows, stillAsExported } from "./data";
 import { killSwitchAsItWas, stillFrozen, untilHealthy } from "./freeze";
@@ -70,7 +70,7 @@ export const switchUrl: Step<"switch"> = {
     const { verdict, record } = await world.keys.evidence();
     const by = recordMove(record);
     if (verdict !== "pass" || by !== move)
-      throw new Refused([
+      throw refusal([
         `the evidence of this move is not in Consul (its gate says ${verdict ?? "nothing"}, ` +
           `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a validation that is on record. ` +
           `The evidence was changed since; begin anew: ${settings.commands.undo}`,
@@ -192,7 +192,7 @@ export const start: Step<"start"> = {
             ]),
       ];
     });
-    if (elsewhere.length > 0) throw new Refused(elsewhere);
+    if (elsewhere.length > 0) throw refusal(elsewhere);
     return { at };
   },
   async undo({ world, file, say, maybe, move, settings }) {
@@ -216,7 +216,7 @@ export const start: Step<"start"> = {
     await world.target.exportTo(path);
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw new Refused([
+      throw refusal([
         `${path}, which would be all that is left of what was written since the thaw, is not sound: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
@@ -267,7 +267,7 @@ export const writing: Step<"writing"> = {
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
-      throw new Refused([
+      throw refusal([
         `the worker writes into the platform's Convex, but another client still writes into legacy's (${left.join(", ")}). ` +
           `Each has rows that the other lacks; find that client, and point it at ${settings.convexUrl}`,
       ]);

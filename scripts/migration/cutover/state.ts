@@ -9,7 +9,7 @@ export interface Stop {
   readonly at: string;
 }
 
-export interface Situation {
+export interface LedgerState {
   /** The newest; undefined before the first. */
   readonly plan: Plan | undefined;
   /** Whether that plan came to its end. */
@@ -33,7 +33,7 @@ export interface Situation {
   readonly facts: ReadonlyMap<string, Facts>;
 }
 
-export function situationOf(entries: readonly Entry[]): Situation {
+export function replayLedger(entries: readonly Entry[]): LedgerState {
   let plan: Plan | undefined;
   let finished = false;
   let passed = new Set<string>();

@@ -1,5 +1,6 @@
 import fc from "../../properties";
-import { performMove, situationOf, thawBegan, undoMove } from "../../../scripts/migration/data-move/mover";
+import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal, thawBegan } from "../../../scripts/migration/data-move/state";
 import { PLAN } from "../../../scripts/migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
 import { FakeWorld, Killed, KEPT_LINE, NEW_URL } from "./fake-world";
@@ -31,7 +32,7 @@ function settled(world: FakeWorld): unknown {
 
 test("a move ends with the data in the new Convex, the legacy processes on it, and everything else as it was", async () => {
   const { world, journal } = await moved();
-  expect(situationOf(journal.entries()).state).toBe("finished");
+  expect(replayJournal(journal.entries()).state).toBe("finished");
   const { state } = world;
   expect(state.target.rows.trades).toEqual(["t1", "t2"]);
   expect(state.target.rows._storage).toEqual(["file1"]);
@@ -125,7 +126,7 @@ describe("a killed move is taken up again", () => {
           await performMove(options(world, journal)).catch((error: unknown) => {
             if (!(error instanceof Killed)) throw error;
           });
-          fc.pre(!thawBegan(situationOf(journal.entries())));
+          fc.pre(!thawBegan(replayJournal(journal.entries())));
           revive(world, journal);
           world.killAt = undoDies === null ? undefined : { call: world.calls.length + undoDies, after: undoAfter };
           await undoThroughDeath(world, journal);
@@ -145,7 +146,7 @@ describe("a killed move is taken up again", () => {
       await performMove(options(world, journal)).catch((error: unknown) => {
         if (!(error instanceof Killed)) throw error;
       });
-      if (thawBegan(situationOf(journal.entries()))) continue;
+      if (thawBegan(replayJournal(journal.entries()))) continue;
       revive(world, journal);
       await undoMove(options(world, journal), false);
       expect({ entry, state: settled(world) }).toEqual({ entry, state: start });
@@ -197,7 +198,7 @@ test("an interrupt ends between two steps, with the journal at what is true", as
   const { title } = PLAN.find(({ id }) => id === "announce")!;
   const said = (line: string): void => void (line.includes(title) && stop.abort());
   await expect(performMove(options(world, journal, { signal: stop.signal, say: said }))).rejects.toThrow(/abort/i);
-  expect(situationOf(journal.entries()).done.has("announce")).toBe(true);
+  expect(replayJournal(journal.entries()).done.has("announce")).toBe(true);
   expect(world.state.running).toEqual({ worker: true, api: true });
 });
 

@@ -1,5 +1,5 @@
-/** The executor: gates hold, and after any kill the same command comes to the same end. */
-import { execute } from "../../../scripts/migration/cutover/executor";
+/** Gates hold, and after any kill the same command comes to the same end. */
+import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, World } from "./core";
 import { MemoryLedger } from "./memory-ledger";
@@ -54,7 +54,7 @@ test("killed before or after any entry, the same command comes to the same end, 
 test("killed at any step of a plan that is kept in a file, that plan goes on where it was", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = () =>
-    execute({
+    runCutover({
       plan,
       ledger,
       world,
@@ -127,7 +127,7 @@ describe("a gate that does not pass holds", () => {
     );
     const plan = planOf(planCutover(inputs([])));
     expect(
-      await execute({
+      await runCutover({
         plan,
         ledger,
         world,
@@ -215,7 +215,7 @@ test("a plan that is older than another operator's steps is refused, and those s
   await run(ledger, world);
   world.changes.length = 0;
   const before = ledger.texts.length;
-  const execution = await execute({
+  const execution = await runCutover({
     plan: stale,
     ledger,
     world,
@@ -233,7 +233,7 @@ test("a plan that is older than another operator's steps is refused, and those s
 test("planted: of two that got past the lock, the one whose entry comes second ends", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = (writes: MemoryLedger) =>
-    execute({
+    runCutover({
       plan,
       ledger: writes,
       world,
@@ -265,7 +265,7 @@ test("Ctrl-C ends between two steps, and in one; the same command goes on", asyn
 test("a step that this version does not know is named, before it is reached by chance", async () => {
   const plan = { ...planOf(planCutover(inputs([]))), steps: ["preflight", "no-such-step"] };
   await expect(
-    execute({
+    runCutover({
       plan,
       ledger,
       world,

@@ -1,7 +1,7 @@
 import fc from "../../properties";
 import type { InventoryLine } from "../../../contracts/backup";
 import { silentProgress } from "../../../scripts/command/progress";
-import { executePlan, type Execution } from "../../../scripts/data/restore/execute";
+import { runRestore, type Execution } from "../../../scripts/data/restore/procedure";
 import type { Fingerprint } from "../../../scripts/data/restore/fingerprint";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
 import { ELSEWHERE, planRestore } from "../../../scripts/data/restore/plan";
@@ -74,7 +74,7 @@ const env = {
 };
 
 const run = (world: World, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<Execution> =>
-  executePlan({ ...plan(mode), begun }, world, {
+  runRestore({ ...plan(mode), begun }, world, {
     progress: silentProgress,
     signal,
     convexDatabase: "tv_goldviewfx",
@@ -180,7 +180,7 @@ test.each(defects)("not proven: %s", async (_name, changes, message) => {
 test("a volume that is still in use is not renamed, and the data plane runs again on its data as it was", async () => {
   const world = new World({ volumeUsers: async () => ["gvfx-postgres container x"] });
   const execution = await run(world, "in-place");
-  expect(execution).toMatchObject({ outcome: "failed", stands: false, error: expect.stringMatching(/container x/) });
+  expect(execution).toMatchObject({ outcome: "failed", halfDone: false, error: expect.stringMatching(/container x/) });
   expect(world).toMatchObject({ data: "old", running: true });
   expect(execution.next.join("\n")).toMatch(/data restore --in-place/);
   const stuck = new World({ volumeUsers: async () => ["gvfx-postgres container x"] }, "start-jobs");

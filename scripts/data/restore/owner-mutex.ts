@@ -1,6 +1,7 @@
-/** Takes and ends a run's turn on a node, around what it does there. */
+/** The mutex that lets one restore at a time change a node. */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
+import type { HeldMutex } from "../../procedure/lock-lifetime";
 import { runScript } from "../../systems/ssh";
 import type { ActionContext } from "./command";
 import {
@@ -17,16 +18,14 @@ import {
 const RUN_ID = /^[0-9a-f]{12}$/;
 
 /**
- * Does something on a node as its one owner.
- * @param takeOver the run that is dead, as the operator says
- * @throws Error that says whose turn it is, and how to take over; nothing was changed then
+ * @param takeOver id of a run that the operator declares dead
+ * @returns a new run, and its mutex, which throws an error that names the owner if the node is taken
  */
-export async function asOwner<T>(
+export function createRun(
   { env, access, now, logError }: Pick<ActionContext, "env" | "access" | "now" | "logError">,
   node: string,
   takeOver: string | undefined,
-  work: (run: RestoreRun) => Promise<T>,
-): Promise<T> {
+): { readonly run: RestoreRun; readonly mutex: () => Promise<HeldMutex> } {
   if (takeOver !== undefined && !RUN_ID.test(takeOver))
     throw new Error(
       `--take-over ${takeOver} is no run, so nothing was changed; give the twelve hex digits by which the refusal names it`,
@@ -38,21 +37,25 @@ export async function asOwner<T>(
     owner: ownerFolder(env.nodes.find(({ name }) => name === node)!.volumesRoot),
     takenOver: takeOver,
   };
-  const answer = await on(node, ownScript(run, `${hostname()} ${now().toISOString()}`));
-  if (!answer.includes(MINE)) {
-    const { what, fix } = ownerProblem(node, run.owner, parseOwner(answer));
-    throw new Error(`${what}; nothing was changed; ${fix}`);
-  }
-  try {
-    // It may have read its backups on another node.
+  return { run, mutex };
+
+  async function mutex(): Promise<HeldMutex> {
+    const answer = await on(node, ownScript(run, `${hostname()} ${now().toISOString()}`));
+    if (!answer.includes(MINE)) {
+      const { what, fix } = ownerProblem(node, run.owner, parseOwner(answer));
+      throw new Error(`${what}; nothing was changed; ${fix}`);
+    }
+    // The dead run may have read its backups on another node.
     if (takeOver !== undefined)
       await Promise.all(
         env.nodes
           .filter(({ name }) => name !== node)
           .map(({ name }) => on(name, cleanUpScript([takeOver])).catch(() => undefined)),
       );
-    return await work(run);
-  } finally {
+    return { release };
+  }
+
+  async function release(): Promise<void> {
     await on(node, releaseScript(run)).catch((error: unknown) =>
       logError(
         `${node} could not be told that this run is over (${error instanceof Error ? error.message : String(error)}), ` +

@@ -1,0 +1,56 @@
+import { JOBS, type JobName } from "../../../contracts/services";
+import type { Restarter, RunningCopy } from "../../../scripts/keys/secrets/rotate";
+
+/** A cluster in which a copy that is stopped is placed anew, and is well a while later. */
+export class JobsDouble implements Restarter {
+  private time = 0;
+  private placed = 0;
+  readonly stopped: string[] = [];
+  readonly ranNow: JobName[] = [];
+  /** Copies by job; each is well from a time on. */
+  readonly copiesOf = new Map<JobName, { id: string; wellAt: number }[]>();
+  holder: string | undefined;
+  /** Its new copies never become well. */
+  broken: JobName | undefined;
+  /** How few good copies a job ever had. */
+  readonly fewest = new Map<JobName, number>();
+
+  constructor(counts: Partial<Record<JobName, number>>) {
+    for (const [job, count] of Object.entries(counts))
+      this.copiesOf.set(
+        job as JobName,
+        Array.from({ length: count }, () => ({ id: this.nextId(job), wellAt: 0 })),
+      );
+    this.holder = this.copiesOf.get(JOBS.worker)?.[0].id;
+  }
+
+  private nextId(job: string): string {
+    this.placed += 1;
+    return `${job}-${this.placed}`;
+  }
+
+  async copies(job: JobName): Promise<readonly RunningCopy[]> {
+    const copies = (this.copiesOf.get(job) ?? []).map(({ id, wellAt }) => ({ id, well: wellAt <= this.time }));
+    this.fewest.set(job, Math.min(this.fewest.get(job) ?? Infinity, copies.filter(({ well }) => well).length));
+    return copies;
+  }
+  async stop(id: string): Promise<void> {
+    const [job, copies] = [...this.copiesOf].find(([, all]) => all.some((copy) => copy.id === id))!;
+    this.stopped.push(id);
+    const fresh = { id: this.nextId(job), wellAt: this.broken === job ? Infinity : this.time + 5_000 };
+    this.copiesOf.set(job, [...copies.filter((copy) => copy.id !== id), fresh]);
+    if (this.holder === id) this.holder = fresh.id;
+  }
+  async leaseHolder(): Promise<string | undefined> {
+    return this.holder;
+  }
+  /** A periodic job of which a run is under way. */
+  busy: JobName | undefined;
+  async underWay(job: JobName): Promise<boolean> {
+    return this.busy === job;
+  }
+  async runNow(job: JobName): Promise<void> {
+    this.ranNow.push(job);
+  }
+  readonly clock = { now: () => this.time, wait: async (ms: number) => void (this.time += ms) };
+}

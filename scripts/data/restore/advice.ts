@@ -1,0 +1,64 @@
+/** What a restore has left, and which command the operator runs next. */
+import { ELSEWHERE } from "./plan";
+import { APP_JOBS, discardCommand, inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
+
+export const BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
+
+/** What to do, in order, before trading resumes on restored data. */
+export function beforeTrading(environment: string, gvfx: string): string[] {
+  return [
+    `${APP_JOBS.join(" and ")} are stopped and stay so. ` +
+      `Kill switches are restored data: one that was set after the restore point is off again. ` +
+      `Only the exchange knows the orders since then`,
+    ELSEWHERE,
+    `to keep workers from trading once the app runs, set the owner in Consul to nobody, set every kill switch, ` +
+      `reconcile with the exchange: docs/restore.md, "Before trading goes on"`,
+    `to start the app of "${environment}": ${gvfx} data restore --start`,
+  ];
+}
+
+/** What a restore that ended at a step has left, and the command for it. */
+export function adviseAfterFailure(
+  plan: RestorePlan,
+  at: RestoreStep["kind"],
+  stopped: boolean,
+  gvfx: string,
+): string[] {
+  const { request, folder, environment } = plan;
+  const again = inPlaceCommand(gvfx, environment, request);
+  const undo = `${gvfx} data restore --undo --confirm ${environment}`;
+  // A swap broke off before this run: the volumes hold two states, at any step that fails now.
+  switch (plan.begun && BEFORE_SWAP.includes(at) ? "swap" : at) {
+    case "stop-backups":
+    case "stop-jobs":
+    case "prove-idle":
+      return [
+        `the data is as it was; ${stopped ? "jobs of the data plane may be stopped" : "nothing was stopped"}`,
+        `to go on: ${again}`,
+        `to leave it, and start everything on the old data: ${gvfx} data restore --start`,
+      ];
+    case "swap":
+      return [
+        "only some volumes may be in place: start nothing on them; the steps above show which jobs were stopped",
+        `to go on where it ended: ${again}`,
+        `to go back to the data before: ${undo}`,
+      ];
+    case "start-jobs":
+      return [
+        "the restored data is in place; the data plane did not start",
+        `see why: ${gvfx} why gvfx-postgres gvfx-objectstore gvfx-convex`,
+        `to start it again, and then the app: ${gvfx} data restore --start`,
+        `to go back to the data before: ${undo}`,
+      ];
+    case "remove":
+      return [
+        `the rehearsal is done; ${folder} on ${request.target} was not removed; ` +
+          `to remove it, and nothing that was kept aside: ${discardCommand(gvfx, environment, request.target, "beside")}`,
+      ];
+    default:
+      return [
+        `nothing that runs was touched; ${folder} on ${request.target} is removed by the next restore of this point`,
+        `to try again, or another point: ${gvfx} data backups`,
+      ];
+  }
+}

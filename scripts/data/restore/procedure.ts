@@ -1,0 +1,262 @@
+/** A restore plan as a procedure. Nothing that runs is touched before the restored data is verified. */
+import type { Duration } from "../../../contracts/units";
+import { Interrupted } from "../../command/errors";
+import type { Progress } from "../../command/progress";
+import type { EndState, Locks } from "../../procedure/lock-lifetime";
+import { createBarReporter } from "../../procedure/reporter";
+import { runProcedure, type Procedure } from "../../procedure/runner";
+import type { Steps } from "../../procedure/step";
+import { adviseAfterFailure, BEFORE_SWAP, beforeTrading } from "./advice";
+import { danglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
+import { NotProven, type FilesProof, type RestoreOperations } from "./operations";
+import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
+
+/** The claim's id: there is one data plane, and one restore of it in place. */
+export const RESTORE = "restore";
+/** With consistent volumes the data plane may be deployed. The app may not: that would start the worker. */
+export const CONSISTENT: EndState = { state: "half-done", deployable: ["data-plane"] };
+
+export interface StepRecord {
+  readonly step: string;
+  readonly seconds: number;
+  /** What it found or did, in a few words. */
+  readonly note: string;
+}
+
+export interface Execution {
+  readonly outcome: "done" | "not-proven" | "failed" | "interrupted";
+  readonly steps: readonly StepRecord[];
+  readonly files: FilesProof | undefined;
+  readonly fingerprint: Fingerprint | undefined;
+  /** What the proofs found wrong, all of it. */
+  readonly problems: readonly string[];
+  /** Why it broke off. */
+  readonly error: string | undefined;
+  /** What state that leaves, and the commands that help. */
+  readonly next: readonly string[];
+  /** Something was stopped, or put in place, and has not been started since. */
+  readonly halfDone: boolean;
+}
+
+export interface RestoreRunOptions extends Pick<Locks, "mutex" | "claim"> {
+  readonly progress: Progress;
+  readonly signal?: AbortSignal;
+  /** Name of Convex's database. */
+  readonly convexDatabase: string;
+  /** Bytes of the restore point, for the progress of its transfer. */
+  readonly bytes: number;
+  /** As commands are typed. */
+  readonly gvfx: string;
+  /** How long these jobs may stay stopped. @default no downtime is declared */
+  readonly downtime?: (jobs: readonly string[]) => Duration;
+}
+
+/** A failed step is reported in the result. @throws Error if a lock cannot be taken */
+export async function runRestore(
+  plan: RestorePlan,
+  operations: RestoreOperations,
+  options: RestoreRunOptions,
+): Promise<Execution> {
+  const { progress, signal, gvfx } = options;
+  const { request, environment } = plan;
+  const found: Findings = { files: undefined, fingerprint: undefined, problems: [] };
+  // Only for the report. The planner resumes a restore from the marker files on the node.
+  const records: StepRecord[] = [];
+  let began = 0;
+  const record = (step: string, note: string): void =>
+    void records.push({ step, seconds: Math.round(performance.now() - began) / 1_000, note });
+  const reached = (kind: RestoreStep["kind"]): boolean => records.some(({ step }) => step === kind);
+  let failure: Pick<Execution, "outcome" | "error" | "next"> | undefined;
+  let restarted = false;
+  const isHalfDone = (): boolean => !restarted && (plan.begun || reached("stop-jobs") || reached("swap"));
+
+  const procedure: Procedure<string> = {
+    mutex: options.mutex,
+    claim: options.claim,
+    steps: defineSteps(plan, operations, found, options),
+    journal: {
+      recordStart: () => void (began = performance.now()),
+      recordResult: record,
+      recordFailure: (step, error) =>
+        record(step, error instanceof NotProven ? error.message : `broke off: ${error.message}`),
+    },
+    onFailure: (step, error) => recover(step as RestoreStep["kind"], error),
+    // Even a successful restore is half done until the app is started again.
+    endState(failed) {
+      if (!isHalfDone()) return { state: "unchanged" };
+      return !failed || reached("start-jobs") ? CONSISTENT : { state: "half-done" };
+    },
+  };
+  const reporter = createBarReporter(progress, (error) => (error instanceof NotProven ? error.message : "broke off"));
+  await runProcedure(procedure, { signal, reporter }).catch((error: unknown) => {
+    if (!failure) throw error;
+  });
+  const deploy = reached("start-jobs")
+    ? []
+    : [`to start the data plane on ${request.target}: ${gvfx} deploy data-plane --alone`];
+  const next = request.mode === "in-place" ? [...deploy, ...beforeTrading(environment, gvfx)] : [];
+  return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
+
+  async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
+    // The report also lists the step that an interrupt kept from starting.
+    if (!reached(step)) {
+      records.push({ step, seconds: 0, note: `broke off: ${error.message}` });
+      progress.step(TITLES[step]).failed("broke off");
+    }
+    await operations.cleanUp();
+    const notProven = error instanceof NotProven;
+    if (notProven) found.problems.push(...error.problems);
+    // The files of a bad backup stay for inspection. An interrupted rehearsal shows nothing about the backup.
+    if (request.mode === "rehearse" && step !== "remove" && !notProven)
+      await operations.remove().catch(() => undefined);
+    // Nothing was renamed yet, in this run or an earlier one: the stopped jobs start again on the old data.
+    if (BEFORE_SWAP.includes(step) && !plan.begun) restarted = await restartJobs(plan, operations, progress);
+    failure = {
+      outcome: notProven ? "not-proven" : error instanceof Interrupted || signal?.aborted ? "interrupted" : "failed",
+      error: error.message,
+      next: restarted
+        ? [
+            "nothing was renamed; what was stopped runs again on the data as it was",
+            `to try again: ${inPlaceCommand(gvfx, environment, request)}`,
+          ]
+        : adviseAfterFailure(plan, step, reached("stop-jobs"), gvfx),
+    };
+  }
+}
+
+function defineSteps(
+  { steps }: RestorePlan,
+  operations: RestoreOperations,
+  found: Findings,
+  options: RestoreRunOptions,
+): Steps<string> {
+  const stop = steps.find((step) => step.kind === "stop-jobs");
+  const downtime = stop && options.downtime && { reason: "restore", atMost: options.downtime(stop.jobs) };
+  return steps.map((step, index) => ({
+    id: step.kind,
+    title: TITLES[step.kind],
+    total: step.kind === "fetch" ? options.bytes : undefined,
+    uninterruptible: COMMITTED.includes(step.kind),
+    downtime: stop && index >= steps.indexOf(stop) ? downtime : undefined,
+    run: ({ advance }) => performStep(step, operations, found, options, advance),
+  }));
+}
+
+interface Findings {
+  files: FilesProof | undefined;
+  fingerprint: Fingerprint | undefined;
+  problems: string[];
+}
+
+async function performStep(
+  step: RestoreStep,
+  operations: RestoreOperations,
+  found: Findings,
+  { convexDatabase }: RestoreRunOptions,
+  onBytes: (count: number) => void,
+): Promise<string> {
+  /** Ends the restore when a proof found something wrong. */
+  const proven = (problems: readonly string[], note: string): string => {
+    if (problems.length > 0) throw new NotProven(problems);
+    return note;
+  };
+  switch (step.kind) {
+    case "pull":
+      await operations.pull(step.images);
+      return `${step.images.length} images`;
+    case "fetch":
+      await operations.fetch(step, onBytes);
+      return step.way === "stream"
+        ? `through this machine to ${step.node}`
+        : step.way === "s3"
+          ? `from S3 to ${step.node}`
+          : `on ${step.node}`;
+    case "check-files": {
+      found.files = await operations.checkFiles();
+      const { manifest, inventory, problems } = found.files;
+      return proven(problems, `${manifest.postgres.files} files of Postgres, ${inventory.length} objects`);
+    }
+    case "prove-database": {
+      found.fingerprint = await operations.proveDatabase();
+      const { version, tables, convex } = found.fingerprint;
+      return proven(
+        serverProblems(found.fingerprint, found.files!.manifest, convexDatabase),
+        `Postgres ${version}, ${tables.length} tables, ${convex.length} of Convex with ${sum(convex.map(({ rows }) => rows))} documents`,
+      );
+    }
+    case "load-objects":
+      return proven(await operations.loadObjects(found.files!), `${found.files!.inventory.length} objects`);
+    case "prove-references": {
+      const { references } = found.fingerprint!;
+      return proven(
+        danglingReferences(references, found.files!.inventory),
+        `${references.length} rows name an object, and each is there`,
+      );
+    }
+    case "mark-proven":
+      await operations.markProven();
+      return "";
+    case "stop-backups":
+      return (await operations.stopBackups()).join(", ") || "none runs";
+    case "stop-jobs":
+      await operations.stopJobs(step.jobs);
+      return step.jobs.join(", ");
+    case "prove-idle": {
+      const users = await operations.volumeUsers();
+      if (users.length > 0)
+        throw new Error(`a volume is still in use, and this run renamed nothing: ${users.join("; ")}`);
+      return "nobody has a volume open";
+    }
+    case "swap":
+      await operations.swap();
+      return "";
+    case "start-jobs":
+      await operations.startJobs(step.jobs);
+      return step.jobs.join(", ");
+    case "remove":
+      await operations.remove();
+      return "";
+  }
+}
+
+const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
+  pull: "pull images",
+  fetch: "restore the files beside",
+  "check-files": "check every file by its hash",
+  "prove-database": "start a Postgres on them, read every row",
+  "load-objects": "load the objects, read them back",
+  "prove-references": "look up every file that a row names",
+  "mark-proven": "note that it is proven",
+  "stop-backups": "stop a backup that runs",
+  "stop-jobs": "stop the app and the data plane",
+  "prove-idle": "see that nobody uses the volumes",
+  swap: "put the restored data in place",
+  "start-jobs": "start the data plane",
+  remove: "remove what was rehearsed",
+};
+
+/** From the swap on, only finishing is safe. */
+const COMMITTED: readonly RestoreStep["kind"][] = ["swap", "start-jobs"];
+
+/** @returns whether the plan stopped jobs, and they run again */
+async function restartJobs(
+  { steps }: RestorePlan,
+  operations: RestoreOperations,
+  progress: Progress,
+): Promise<boolean> {
+  const stop = steps.find((step) => step.kind === "stop-jobs");
+  if (!stop) return false;
+  const shown = progress.step("start again what was stopped, on its data as it was");
+  try {
+    await operations.startJobs([...stop.jobs].reverse());
+    shown.done();
+    return true;
+  } catch (error) {
+    shown.failed(error instanceof Error ? error.message : String(error));
+    return false;
+  }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}

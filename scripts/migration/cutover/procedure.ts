@@ -1,0 +1,173 @@
+/**
+ * A cutover or rollback plan as a procedure. The ledger and the machines hold the state, so the same command resumes
+ * after a kill at any point. The plan and the gates make all decisions.
+ */
+import { Interrupted } from "../../command/errors";
+import type { Outcome } from "../../command/outcome";
+import type { HeldClaim } from "../../procedure/claims";
+import { createTitleReporter } from "../../procedure/reporter";
+import { runProcedure, type Procedure } from "../../procedure/runner";
+import type { Steps } from "../../procedure/step";
+import { headOf, NO_ENTRY, type Entry, type EntryBody, type Plan } from "./entry";
+import type { Ledger, LockHolder } from "./ledger";
+import { isHalfDone } from "./half-done";
+import { replayLedger } from "./state";
+import type { Step, StepContext, StepOutcome } from "./step";
+
+export interface ExecutionOptions<World> {
+  readonly plan: Plan;
+  readonly ledger: Ledger;
+  /** Keeps away other commands that change who writes, while the cutover is half done. @throws UserError that says what is under way @default the caller has a claim */
+  readonly claim?: () => Promise<HeldClaim>;
+  readonly world: World;
+  /** Every step that a plan may name. */
+  readonly steps: readonly Step<World>[];
+  /** Whether a roll-back is due; checked before every forward step. */
+  readonly triggers: () => Promise<Outcome>;
+  /** Inconclusive gates that the operator accepts, each with the reason that is recorded. */
+  readonly accept: ReadonlyMap<string, string>;
+  readonly say: (line: string) => void;
+  readonly signal: AbortSignal;
+}
+
+export type Execution =
+  | { readonly outcome: "finished" }
+  | {
+      readonly outcome: "stopped";
+      readonly step: string;
+      readonly verdict: "fail" | "inconclusive";
+      readonly detail: string;
+      readonly mend: string | undefined;
+      /** Whether an operator may accept it. */ readonly acceptable: boolean;
+    }
+  /** A roll-back trigger fails. The step was not begun. */
+  | { readonly outcome: "triggered"; readonly step: string; readonly detail: string }
+  | { readonly outcome: "interrupted"; readonly step: string }
+  /** Nothing was done. */
+  | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: LockHolder }
+  | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly Entry[] };
+
+/** Ends the procedure early with an expected result. */
+class Stopped extends Error {
+  constructor(readonly execution: Execution) {
+    super(execution.outcome);
+  }
+}
+
+/**
+ * @throws LedgerMoved if the lock was lost and another process wrote
+ * @throws Error if the ledger is unreachable: the last step may not be recorded, and the same command checks it again
+ */
+export async function runCutover<World>(options: ExecutionOptions<World>): Promise<Execution> {
+  try {
+    await runProcedure(defineCutover(options), { signal: options.signal, reporter: createTitleReporter(options.say) });
+    return { outcome: "finished" };
+  } catch (error) {
+    if (error instanceof Stopped) return error.execution;
+    throw error;
+  }
+}
+
+function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepOutcome> {
+  const { plan, ledger, world, steps, triggers, accept } = options;
+  const say = (line: string): void => options.say(`     ${line}`);
+  const entries: Entry[] = [];
+  const record = async (body: EntryBody): Promise<void> =>
+    void entries.push(await ledger.append(headOf(entries), body));
+
+  return {
+    async mutex() {
+      const lock = await ledger.lock();
+      if (!lock.held) throw new Stopped({ outcome: "refused", why: "locked", holder: lock });
+      return { lost: lock.signal, release: () => lock.release() };
+    },
+    claim: options.claim,
+    stopOnLostClaim: true,
+    steps: [openPlan],
+    journal: {
+      isDone: (step) => replayLedger(entries).passedHere.has(step),
+      recordStart: (step) => record({ kind: "began", step }),
+      recordResult(step, outcome) {
+        const { verdict, detail, facts = {} } = outcome;
+        const fix = outcome.verdict === "pass" ? {} : { mend: outcome.mend };
+        return record({ kind: "ended", step, verdict, detail, ...fix, facts });
+      },
+    },
+    beforeStep: plan.direction === "forward" ? checkTriggers : undefined,
+    afterStep: checkGate,
+    onFailure(step, error) {
+      if (error instanceof Interrupted) throw new Stopped({ outcome: "interrupted", step });
+    },
+    async onSuccess() {
+      if (!replayLedger(entries).finished) await record({ kind: "finished" });
+    },
+    endState: async () => ({ state: isHalfDone(await ledger.entries(), steps) ? "half-done" : "done" }),
+  };
+
+  /** Records the plan, unless this run resumes it. */
+  async function openPlan(): Promise<Steps<StepOutcome>> {
+    const planned = plan.steps.map((id) => findStep(steps, id));
+    entries.push(...(await ledger.entries()));
+    if (replayLedger(entries).plan?.hash !== plan.hash) {
+      if (headOf(entries).hash !== plan.parent)
+        throw new Stopped({ outcome: "refused", why: "stale", since: entriesAfter(entries, plan.parent) });
+      await record({ kind: "plan", plan });
+    }
+    const fact = (step: string) => replayLedger(entries).facts.get(step);
+    return planned.map((step, index) => ({
+      id: step.id,
+      title: `${index + 1}/${planned.length} ${step.title}`,
+      downtime: step.downtime && { reason: step.id, atMost: step.downtime },
+      run: ({ claim, signal }) => evaluateStep(step, { world, claim, fact, say, signal }),
+    }));
+  }
+
+  async function checkTriggers(step: string): Promise<void> {
+    const { verdict, detail } = await triggers();
+    if (verdict !== "fail") return;
+    await record({ kind: "triggered", step, detail });
+    throw new Stopped({ outcome: "triggered", step, detail });
+  }
+
+  async function checkGate(step: string, outcome: StepOutcome): Promise<void> {
+    say(`${outcome.verdict}: ${outcome.detail}`);
+    if (outcome.verdict === "pass") return;
+    const { verdict, detail, mend } = outcome;
+    const reason = accept.get(step);
+    const acceptable = verdict === "inconclusive" && findStep(steps, step).acceptable === true;
+    if (!acceptable || reason === undefined)
+      throw new Stopped({ outcome: "stopped", step, verdict, detail, mend, acceptable });
+    await record({ kind: "accepted", step, reason });
+    say(`accepted: ${reason}`);
+  }
+}
+
+/** A step that throws is inconclusive. @throws Interrupted if the operator or a lost lock ended the step, which then has no verdict */
+async function evaluateStep<World>(step: Step<World>, context: StepContext<World>): Promise<StepOutcome> {
+  let outcome: StepOutcome;
+  try {
+    outcome = await step.perform(context);
+  } catch (error) {
+    outcome = {
+      verdict: "inconclusive",
+      detail: `it could not be judged: ${error instanceof Error ? error.message : String(error)}`,
+      mend: "mend what is named, and run the same command again: every step looks before it changes anything",
+    };
+  }
+  if (context.signal.aborted && outcome.verdict !== "pass") throw new Interrupted();
+  return outcome;
+}
+
+function findStep<World>(steps: readonly Step<World>[], id: string): Step<World> {
+  const step = steps.find((candidate) => candidate.id === id);
+  if (!step)
+    throw new Error(
+      `the plan has a step "${id}" that this version of gvfx does not know; make the plan anew with this version, or run it with the version that made it`,
+    );
+  return step;
+}
+
+/** Entries that a plan does not know of. */
+function entriesAfter(entries: readonly Entry[], parent: string): readonly Entry[] {
+  return parent === NO_ENTRY ? entries : entries.slice(entries.findIndex(({ hash }) => hash === parent) + 1);
+}

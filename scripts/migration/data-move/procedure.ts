@@ -1,0 +1,204 @@
+/** A data move and its undo as procedures. The journal and the machines hold the state, so both resume after a kill. */
+import { join } from "node:path";
+import { UserError } from "../../command/errors";
+import type { Progress } from "../../command/progress";
+import type { LockScope } from "../../procedure/lock-lifetime";
+import { createTitleReporter } from "../../procedure/reporter";
+import { runProcedure, type Procedure } from "../../procedure/runner";
+import type { Step as ProcedureStep, Steps } from "../../procedure/step";
+import { downtimeOf } from "./downtime";
+import type { Facts } from "./facts";
+import type { Journal } from "./journal";
+import { PLAN } from "./plan";
+import { HALT_AGAIN, hasOnlyRead, isMoveHalfDone, isRefused, replayJournal, thawBegan } from "./state";
+import { HALTED_BY_HAND, haltAgain } from "./steps/freeze";
+import { hasWhatWasKept, ownedByLegacy } from "./steps/source";
+import { refusal, type MoveSettings, type Step, type StepContext } from "./step";
+import type { KillSwitch, World } from "./world";
+
+export interface MoverOptions {
+  readonly world: World;
+  readonly settings: MoveSettings;
+  readonly journal: Journal;
+  /** The move's own folder. */
+  readonly folder: string;
+  readonly progress: Progress;
+  readonly say: (line: string) => void;
+  readonly signal: AbortSignal;
+  /** @default that of production */
+  readonly plan?: readonly Step[];
+}
+
+/** @throws Error of the step that failed, which the journal has too */
+export async function performMove(options: MoverOptions): Promise<void> {
+  const { journal, plan = PLAN } = options;
+  const context = createContext(options);
+  const defineStep = (step: Step, index: number): ProcedureStep => ({
+    id: step.id,
+    title: `${index + 1}/${plan.length} ${step.title}`,
+    downtime: downtimeOf(step, context, step.id),
+    async run(scope) {
+      if (step.id === "preflight") {
+        // The first pass reports problems with Consul beside all others. The second counts: under the claim nothing else can change.
+        await step.run(context);
+        await requireClaim(scope);
+      }
+      return step.run(context);
+    },
+  });
+  await runUnderClaim(options, context.move, {
+    deferClaim: true,
+    // Defined when reached: a step's downtime depends on how long the trial export took.
+    steps: plan.map((step, index) => () => [defineStep(step, index)]),
+    async beforeStep(step, scope) {
+      if (step !== "preflight") await requireClaim(scope);
+    },
+    journal: {
+      isDone(step) {
+        const situation = replayJournal(journal.entries());
+        // A move that has changed nothing kept no claim, so its preflight may be out of date.
+        return situation.done.has(step) && !(step === "preflight" && hasOnlyRead(situation));
+      },
+      recordStart: (step) => journal.append({ event: "begin", step }),
+      recordResult: (step, facts) => journal.append({ event: "done", step, facts }),
+      recordFailure(step, { message }) {
+        journal.append({ event: "failed", step, message });
+        // Nothing was changed, so there is nothing to resume: the next command begins a new move.
+        if (isRefused(replayJournal(journal.entries()))) journal.append({ event: "undone" });
+      },
+    },
+  });
+  journal.append({ event: "finished" });
+}
+
+interface UndoResult {
+  readonly left?: true;
+  readonly killSwitch?: KillSwitch;
+}
+
+/**
+ * Undoes every step that was begun, the last first. Slow steps that nobody waits for come at the end.
+ * @param giveUpNewWrites go back also after the thaw: what was written into the new Convex since is kept in a file only
+ * @param haltedByHand after the thaw: the operator states that trading is halted and no order is open, where the API cannot ensure it. @default false
+ * @throws UserError after the thaw without `giveUpNewWrites`, while orders are open, and while Nomad's worker or API uses what would be replaced
+ */
+export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
+  const { journal, plan = PLAN, settings, world } = options;
+  const context = createContext(options);
+  const situation = replayJournal(journal.entries());
+  await runUnderClaim<UndoResult>(options, context.move, {
+    preconditions,
+    steps: [planUndo],
+    journal: {
+      isDone: (step) => situation.undone.has(step),
+      recordStart: (step) => journal.append({ event: "undo-begin", step }),
+      recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
+      recordFailure(step, error) {
+        const unchanged = error instanceof UserError && error.options.unchanged;
+        journal.append({ event: "undo-failed", step, message: error.message, ...(unchanged && { unchanged }) });
+      },
+    },
+  });
+  journal.append({ event: "undone" });
+
+  async function preconditions(): Promise<void> {
+    if (thawBegan(situation) && !giveUpNewWrites && situation.state !== "undoing")
+      throw refusal([
+        `the thaw has begun, so the legacy processes may have written into the platform's Convex, ` +
+          `and going back would leave those rows behind. Take the move up instead (${settings.commands.resume}); ` +
+          `or go back and give them up: ${settings.commands.undo} --give-up-new-writes`,
+      ]);
+    if (!thawBegan(situation) && haltedByHand)
+      throw refusal([
+        `${HALTED_BY_HAND} is for an undo after the thaw; before it trading is halted by the move itself: ${settings.commands.undo}`,
+      ]);
+    await ownedByLegacy(world, settings);
+  }
+
+  async function planUndo(): Promise<Steps<UndoResult>> {
+    const halts = thawBegan(situation) && !situation.undone.has(HALT_AGAIN);
+    // Nobody has written to legacy's own Convex since the freeze, so it can be checked before anything stops.
+    if (halts) await hasWhatWasKept(context);
+    if (situation.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
+    const halt = {
+      id: HALT_AGAIN,
+      title: "undo: Halt trading, and reconcile open orders",
+      run: async () => ({ killSwitch: await haltAgain(context, haltedByHand) }),
+    };
+    const begun = plan.filter((step) => step.undo && situation.begun.has(step.id)).reverse();
+    return [
+      ...(halts ? [halt] : []),
+      ...begun.filter(({ undoneLate }) => !undoneLate).map(defineStep),
+      ...begun.filter(({ undoneLate }) => undoneLate).map(defineStep),
+    ];
+  }
+
+  function defineStep(step: Step): ProcedureStep<UndoResult> {
+    return {
+      id: step.id,
+      title: `undo: ${step.title}`,
+      downtime: step.undoneLate ? undefined : downtimeOf(step, context, `undo ${step.id}`),
+      async run() {
+        // Legacy has restarted since the preconditions were checked, and the worker may have been handed over.
+        if (step.undoneLate) await ownedByLegacy(world, settings);
+        return (await step.undo?.(context)) === "left" ? { left: true } : {};
+      },
+    };
+  }
+}
+
+/** The journal is on this machine only, so a claim excludes other machines until the move has ended. */
+async function runUnderClaim<Result>(
+  { world, journal, say, signal }: MoverOptions,
+  move: string,
+  procedure: Procedure<Result>,
+): Promise<void> {
+  await runProcedure(
+    {
+      ...procedure,
+      claim: () => world.keys.hold(move),
+      onSuccess: requireClaim,
+      endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
+      // The `error` of --json, as after an interrupt inside a step.
+      interruptMessage: "This operation was aborted",
+    },
+    { signal, reporter: createTitleReporter(say) },
+  );
+}
+
+/** @throws UserError if another procedure conflicts, or the claim was lost */
+async function requireClaim(scope: LockScope): Promise<void> {
+  if ((await scope.takeClaim())?.lost.aborted)
+    throw refusal([
+      "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",
+    ]);
+}
+
+function createContext({ journal, world, settings, folder, progress, say, signal }: MoverOptions): StepContext {
+  const [start] = journal.entries();
+  if (start?.event !== "start")
+    throw new Error("the journal does not begin with the start of a move, so nobody knows what it is of");
+  const maybe = <K extends keyof Facts>(step: K): Facts[K] | undefined =>
+    replayJournal(journal.entries()).done.get(step) as Facts[K] | undefined;
+  return {
+    world,
+    settings,
+    environment: start.environment,
+    move: start.move,
+    options: start.options,
+    maybe,
+    fact: (step) => {
+      if (!replayJournal(journal.entries()).done.has(step))
+        throw new Error(`the step "${step}" is not done, and a later one builds on it`);
+      return maybe(step)!;
+    },
+    stopSince: () => replayJournal(journal.entries()).stopSince,
+    left: () => replayJournal(journal.entries()).left,
+    attempts: (step) => journal.entries().filter((entry) => entry.event === "begin" && entry.step === step).length,
+    times: () => replayJournal(journal.entries()).times,
+    file: (name) => join(folder, name),
+    progress,
+    say: (line) => say(`     ${line}`),
+    signal,
+  };
+}

@@ -1,0 +1,77 @@
+/** Shows all steps as a live list at a terminal. listr2 only draws: each of its tasks waits for the runner's step. */
+import type { ListrTask } from "listr2";
+import { formatDoneStep, type Reporter, type StepDisplay } from "./reporter";
+import type { Step, Steps } from "./step";
+
+const REDRAW_MS = 1_000;
+
+/** Steps that are planned during the run are not listed. */
+export async function createListReporter(steps: Steps): Promise<Reporter> {
+  // Loaded on demand: output to a pipe does not need it.
+  const { Listr } = await import("listr2");
+  const waiting: Row[] = [];
+  const createTasks = (sequence: Steps): ListrTask[] =>
+    sequence.flatMap((step) => {
+      if (typeof step === "function") return [];
+      if ("parallel" in step) {
+        const branches = step.parallel.map((branch) => createGroup(createTasks(branch), false));
+        return createGroup(branches, true);
+      }
+      if (step.hidden) return [];
+      const row = createRow(step);
+      waiting.push(row);
+      return row.task;
+    });
+  const list = new Listr(createTasks(steps), {
+    rendererOptions: { collapseSubtasks: false },
+    registerSignalListeners: false,
+  });
+  // The runner throws the step's error.
+  const drawn = list.run().catch(() => undefined);
+  return {
+    start(step) {
+      // The same step may be listed several times.
+      const index = waiting.findIndex((row) => row.step === step);
+      return index < 0 ? undefined : waiting.splice(index, 1)[0];
+    },
+    async close() {
+      for (const row of waiting) row.failed?.(new Error(`${row.step.title}: not run`));
+      await drawn;
+    },
+  };
+}
+
+function createGroup(tasks: ListrTask[], concurrent: boolean): ListrTask {
+  return { task: (_, task) => task.newListr(tasks, { concurrent, exitOnError: true }) };
+}
+
+interface Row extends StepDisplay {
+  readonly step: Step;
+  readonly task: ListrTask;
+}
+
+function createRow(step: Step): Row {
+  const { title } = step;
+  let shown: { output: string } | undefined;
+  let end: (result: string | Error) => void;
+  const ended = new Promise<string | Error>((resolve) => (end = resolve));
+  return {
+    step,
+    report: (line) => void (shown && (shown.output = line)),
+    done: (note, seconds) => end(formatDoneStep(title, note, seconds)),
+    failed: (error) => end(error),
+    task: {
+      title,
+      async task(_, task) {
+        shown = task;
+        const began = Date.now();
+        const redraw = () => (task.title = `${title} (${((Date.now() - began) / 1_000).toFixed(0)} s)`);
+        const timer = setInterval(redraw, REDRAW_MS);
+        const result = await ended;
+        clearInterval(timer);
+        if (typeof result !== "string") throw result;
+        task.title = result;
+      },
+    },
+  };
+}

@@ -1,0 +1,103 @@
+/** The lifetime of a procedure's mutex and claim. */
+import { setMaxListeners } from "node:events";
+import type { Claim, HeldClaim } from "./claims";
+
+export interface HeldMutex {
+  /** Aborted when another process may have taken the mutex. */
+  readonly lost?: AbortSignal;
+  release(): void | Promise<void>;
+}
+
+/** What a run leaves behind. */
+export type EndState =
+  /** Nothing is half done, by this run or an earlier one. The claim is released. */
+  | { readonly state: "done" }
+  /** The system is as this run found it. A claim that the run took over is put back. */
+  | { readonly state: "unchanged" }
+  /** The claim is suspended, and blocks other procedures until this one is resumed or undone. */
+  | ({ readonly state: "half-done" } & Pick<Claim, "deployable">);
+
+export interface Locks {
+  /** Excludes a second process of the same procedure. Always released. */
+  readonly mutex?: () => HeldMutex | Promise<HeldMutex>;
+  /** Runs under the mutex and before the claim, so a refusal leaves no claim. */
+  readonly preconditions?: () => Promise<void>;
+  /** Excludes conflicting procedures on every machine. Yields undefined to continue without a claim. */
+  readonly claim?: () => Promise<HeldClaim | undefined>;
+  /** Defers the claim until the first call of `takeClaim`. @default false */
+  readonly deferClaim?: boolean;
+  /** Treats a lost claim as an interrupt. @default false: stopping midway would do more harm than continuing */
+  readonly stopOnLostClaim?: boolean;
+  /** If it throws, the state is unknown and counts as half done. @default done */
+  readonly endState?: (failed: boolean) => EndState | Promise<EndState>;
+}
+
+/** A claim as the work under it sees it: the work cannot end it. */
+export type ActiveClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
+
+export interface LockScope {
+  /** Aborted by an interrupt or a lost lock. */
+  readonly signal: AbortSignal;
+  readonly claim: ActiveClaim | undefined;
+  /** Takes a deferred claim. Idempotent. */
+  takeClaim(): Promise<ActiveClaim | undefined>;
+}
+
+/** Runs `work` under the locks. Work that has steps goes through `runProcedure` instead. */
+export async function withLocks<T>(
+  locks: Locks,
+  work: (scope: LockScope) => Promise<T>,
+  interrupt?: AbortSignal,
+): Promise<T> {
+  const mutex = await locks.mutex?.();
+  const claimLost = new AbortController();
+  const signal = AbortSignal.any([interrupt, mutex?.lost, claimLost.signal].filter((one) => one !== undefined));
+  // Every request of every step adds a listener.
+  setMaxListeners(0, signal);
+  let claim: HeldClaim | undefined;
+  const scope: LockScope = {
+    signal,
+    get claim() {
+      return claim;
+    },
+    async takeClaim() {
+      if (claim) return claim;
+      claim = await locks.claim?.();
+      if (locks.stopOnLostClaim) claim?.lost.addEventListener("abort", () => claimLost.abort());
+      return claim;
+    },
+  };
+  let failed = true;
+  try {
+    await locks.preconditions?.();
+    if (!locks.deferClaim) await scope.takeClaim();
+    const result = await work(scope);
+    failed = false;
+    return result;
+  } finally {
+    try {
+      if (claim) await endClaim(claim, await readEndState(locks, failed));
+    } finally {
+      await mutex?.release();
+    }
+  }
+}
+
+async function readEndState({ endState }: Locks, failed: boolean): Promise<EndState> {
+  try {
+    return (await endState?.(failed)) ?? { state: "done" };
+  } catch {
+    return { state: "half-done" };
+  }
+}
+
+function endClaim(claim: HeldClaim, end: EndState): Promise<void> {
+  switch (end.state) {
+    case "done":
+      return claim.release();
+    case "unchanged":
+      return claim.abandon();
+    case "half-done":
+      return claim.suspend({ deployable: end.deployable });
+  }
+}

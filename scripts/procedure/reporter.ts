@@ -1,0 +1,51 @@
+/** Displays a procedure's progress. */
+import type { Progress } from "../command/progress";
+import type { Step, StepContext } from "./step";
+
+export interface Reporter {
+  start(step: Step): StepDisplay | undefined;
+  close?(): Promise<void>;
+}
+
+export interface StepDisplay extends Partial<Pick<StepContext, "report" | "advance">> {
+  done?(note: string | undefined, seconds: number): void;
+  failed?(error: Error): void;
+}
+
+/** Prints each step's title as it begins. */
+export function createTitleReporter(write: (line: string) => void): Reporter {
+  return { start: ({ title }) => void write(title) };
+}
+
+/** Prints a line with the elapsed time when a step begins, and another when it ends. */
+export function createLogReporter(write: (line: string) => void): Reporter {
+  const began = Date.now();
+  const log = (text: string): void => write(`[${((Date.now() - began) / 1_000).toFixed(0).padStart(4)} s] ${text}`);
+  return {
+    start({ title }) {
+      log(`${title} ...`);
+      return {
+        done: (note, seconds) => log(formatDoneStep(title, note, seconds)),
+        failed: () => log(`${title}: failed`),
+      };
+    },
+  };
+}
+
+/** Shows each step as a progress bar. */
+export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "broke off"): Reporter {
+  return {
+    start({ title, total }) {
+      const bar = progress.step(title, total);
+      return {
+        advance: (count) => bar.advance(count),
+        done: (note) => bar.done(note),
+        failed: (error) => bar.failed(formatFailure(error)),
+      };
+    },
+  };
+}
+
+export function formatDoneStep(title: string, note: string | undefined, seconds: number): string {
+  return `${title}${note ? `: ${note}` : ""} (${seconds.toFixed(1)} s)`;
+}

@@ -1,0 +1,126 @@
+/** Runs the steps of every procedure: cutover, data move, restore, rotation and lab. */
+import { Interrupted } from "../command/errors";
+import { withInterruptSignal } from "../command/interrupt";
+import type { StepJournal } from "./journal";
+import { withLocks, type Locks, type LockScope } from "./lock-lifetime";
+import type { Reporter } from "./reporter";
+import type { Downtime, Step, Steps } from "./step";
+
+/** A hook stops the procedure by throwing. All hooks run under the locks, and get a step's id. */
+export interface Procedure<Result = unknown> extends Locks {
+  readonly steps: Steps<Result>;
+  readonly journal?: StepJournal<Result>;
+  /** Runs before the step is recorded as begun. */
+  readonly beforeStep?: (step: string, scope: LockScope) => Promise<void>;
+  /** Runs after the step's result is recorded. */
+  readonly afterStep?: (step: string, result: Result) => Promise<void>;
+  /** Cleans up after a step that failed or was interrupted. May throw a more helpful error. */
+  readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
+  readonly onSuccess?: (scope: LockScope) => Promise<void>;
+  /** Message of the error after an interrupt between two steps. @default "interrupted" */
+  readonly interruptMessage?: string;
+}
+
+export interface RunOptions {
+  readonly signal?: AbortSignal;
+  /** For a command without a signal: traps Ctrl-C while the steps run, and prints a notice with this function. */
+  readonly trapInterrupt?: (notice: string) => void;
+  /** @default the steps print their own output */
+  readonly reporter?: Reporter;
+}
+
+export interface StepTiming {
+  readonly title: string;
+  readonly seconds: number;
+}
+
+/**
+ * @returns the steps that ran, in the order in which they ended
+ * @throws Interrupted between two steps, or the error of a step or hook
+ */
+export function runProcedure<Result>(
+  procedure: Procedure<Result>,
+  { signal, trapInterrupt, reporter }: RunOptions = {},
+): Promise<StepTiming[]> {
+  const run = (scope: LockScope): Promise<StepTiming[]> => {
+    if (!trapInterrupt) return runSteps(procedure, scope, scope.signal, reporter);
+    return withInterruptSignal(
+      (trapped) => runSteps(procedure, scope, AbortSignal.any([scope.signal, trapped]), reporter),
+      () => trapInterrupt("interrupted: the step that is under way is brought to its end"),
+    );
+  };
+  return withLocks(procedure, run, signal).finally(() => reporter?.close?.());
+}
+
+async function runSteps<Result>(
+  procedure: Procedure<Result>,
+  scope: LockScope,
+  signal: AbortSignal,
+  reporter: Reporter | undefined,
+): Promise<StepTiming[]> {
+  const { journal } = procedure;
+  const timings: StepTiming[] = [];
+  let downtime: Downtime | undefined;
+  await runSequence(procedure.steps);
+  await procedure.onSuccess?.(scope);
+  return timings;
+
+  async function runSequence(steps: Steps<Result>): Promise<void> {
+    for (const step of steps) {
+      if (typeof step === "function") await runSequence(await step());
+      else if ("parallel" in step) await settleAll(step.parallel.map(runSequence));
+      else await runStep(step, step.id ?? step.title);
+    }
+  }
+
+  async function runStep(step: Step<Result>, id: string): Promise<void> {
+    if (journal?.isDone?.(id)) return;
+    try {
+      if (signal.aborted && !step.uninterruptible) throw new Interrupted(procedure.interruptMessage);
+      await procedure.beforeStep?.(id, scope);
+      const result = await runAndRecord(step, id);
+      await procedure.afterStep?.(id, result);
+    } catch (error) {
+      await procedure.onFailure?.(id, toError(error));
+      throw error;
+    }
+  }
+
+  async function runAndRecord(step: Step<Result>, id: string): Promise<Result> {
+    const display = (step.hidden ? undefined : reporter?.start(step)) ?? {};
+    const { report = () => undefined, advance = () => undefined } = display;
+    await declareDowntime(step.downtime);
+    await journal?.recordStart(id);
+    const began = Date.now();
+    let result: Result;
+    try {
+      result = await step.run({ ...scope, signal, report, advance });
+    } catch (error) {
+      await journal?.recordFailure?.(id, toError(error));
+      display.failed?.(toError(error));
+      throw error;
+    }
+    const seconds = (Date.now() - began) / 1_000;
+    await journal?.recordResult(id, result);
+    timings.push({ title: step.title, seconds });
+    display.done?.(typeof result === "string" ? result : undefined, seconds);
+    return result;
+  }
+
+  /** Consecutive downtimes have no gap. The first step without one ends them. */
+  async function declareDowntime(next: Downtime | undefined): Promise<void> {
+    if (!next) await scope.claim?.endDowntime();
+    else if (next !== downtime) await scope.claim?.beginDowntime(next.reason, next.atMost);
+    downtime = next;
+  }
+}
+
+/** Throws the first error only after every branch has ended, so nothing keeps running without the locks. */
+async function settleAll(branches: readonly Promise<void>[]): Promise<void> {
+  const failed = (await Promise.allSettled(branches)).find((result) => result.status === "rejected");
+  if (failed) throw failed.reason;
+}
+
+/** Not `instanceof`, which fails for an error of another realm. */
+const toError = (thrown: unknown): Error =>
+  typeof thrown === "object" && thrown !== null && "message" in thrown ? (thrown as Error) : new Error(String(thrown));
