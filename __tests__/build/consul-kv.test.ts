@@ -79,3 +79,10 @@ test("a server that is gone or without a leader is passed over", async () => {
   await expect(new ConsulKv([ill.url], "token").read(KEY)).rejects.toThrow(/500/);
   await ill.close();
 });
+
+test("lists a passing service without a port, for which Consul omits the field", async () => {
+  const instance = { Node: { Node: "n", Address: "127.0.0.1" }, Service: { ID: "s-1", Address: "" }, Checks: [] };
+  answers = () => ({ body: [instance] });
+  expect(await kv.serviceInstances("s", "s", { passing: true })).toMatchObject([{ Service: { ID: "s-1", Port: 0 } }]);
+  expect(consul.requests[0].path).toBe("/v1/health/service/s?passing=true&consistent");
+});

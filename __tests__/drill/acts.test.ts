@@ -9,7 +9,7 @@ import { loadEnvironment } from "../../environments/load";
 import { plainJob } from "../../scripts/drill/job-variants";
 import { LabActs } from "../../scripts/drill/lab-acts";
 import { LabFaults } from "../../scripts/drill/lab-faults";
-import { Refused, type NomadOperator, type RegisteredJob } from "../../scripts/systems/nomad/operator";
+import type { NomadOperator, RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { Interrupted } from "../../scripts/command/errors";
 import { giveBack } from "../../scripts/drill/give-back";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
@@ -20,6 +20,7 @@ import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/c
 import { problem } from "../command/problem";
 import { EngineDouble } from "../lab/commands/engine-double";
 import { environment, unpinned } from "../jobs/worked-example";
+import { UnexpectedResponse } from "../../scripts/systems/http";
 
 const env = loadEnvironment("lab");
 const lab = env.lab!;
@@ -51,7 +52,8 @@ class Setting {
     return looks === 0;
   }
   private readonly bounded = async (id: string, count: number) => {
-    if (id === worker.ID && count > 1) throw new Refused(`must not be greater than maximum: ${count} > 1`);
+    if (id === worker.ID && count > 1)
+      throw new UnexpectedResponse(400, `scaling ${id}`, `must not be greater than maximum: ${count} > 1`);
   };
   readonly operator = {
     job: async (id: string) => this.registered.get(id),

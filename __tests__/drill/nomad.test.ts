@@ -1,7 +1,8 @@
 /** Nomad's API as an operator uses it in a drill, against a server that keeps what it was asked. */
 import http from "node:http";
 import type { AddressInfo } from "node:net";
-import { NomadOperator, Refused } from "../../scripts/systems/nomad/operator";
+import { NomadOperator } from "../../scripts/systems/nomad/operator";
+import { NODE } from "../systems/nomad-doubles";
 
 interface Asked {
   readonly line: string;
@@ -61,9 +62,11 @@ describe("Nomad as an operator", () => {
     answers["PUT /v1/job/gvfx-worker/scale?namespace=gvfx"] = [
       { status: 400, body: "group count was greater than scaling policy maximum: 2 > 1" },
     ];
-    await expect(operator.scale("gvfx-worker", "worker", 2)).rejects.toThrow(
-      new Refused("group count was greater than scaling policy maximum: 2 > 1"),
-    );
+    await expect(operator.scale("gvfx-worker", "worker", 2)).rejects.toMatchObject({
+      status: 400,
+      message: "group count was greater than scaling policy maximum: 2 > 1",
+      explanation: "group count was greater than scaling policy maximum: 2 > 1",
+    });
     expect(asked.at(-1)?.body).toMatchObject({ Count: 2, Target: { Group: "worker" } });
   });
 
@@ -77,7 +80,7 @@ describe("Nomad as an operator", () => {
   );
 
   test("nodes are drained, opened and closed by name; an unknown one is told", async () => {
-    answers["GET /v1/nodes?stale&namespace=gvfx"] = [{ body: [{ ID: "n-1", Name: "server-1" }] }];
+    answers["GET /v1/nodes?stale&namespace=gvfx"] = [{ body: [NODE] }];
     await operator.drain("server-1");
     expect(asked.at(-1)).toEqual({
       line: "PUT /v1/node/n-1/drain?namespace=gvfx",
@@ -94,13 +97,7 @@ describe("Nomad as an operator", () => {
   });
 
   test("what a drill that was killed left drained or closed is opened, and no other node", async () => {
-    const node = (name: string, change: object) => ({
-      ID: `id-${name}`,
-      Name: name,
-      Drain: false,
-      SchedulingEligibility: "eligible",
-      ...change,
-    });
+    const node = (name: string, change: object) => ({ ...NODE, ID: `id-${name}`, Name: name, ...change });
     answers["GET /v1/nodes?stale&namespace=gvfx"] = [
       {
         body: [

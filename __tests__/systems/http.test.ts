@@ -41,5 +41,5 @@ test("bytes are sent as they are", async () => {
 });
 
 test("a connection that is reset is an error, which tells that the server may have heard it", async () => {
-  await expect(request(`${address()}/reset`)).rejects.toMatchObject({ name: "Unreachable", heard: true });
+  await expect(request(`${address()}/reset`)).rejects.toMatchObject({ name: "Unreachable", maybeReceived: true });
 });

@@ -1,26 +1,9 @@
 /** How a job's deployment goes, as Nomad sees it, while Terraform waits for its end. */
-import { z } from "zod";
 import type { NomadApi } from "../systems/nomad/api";
+import type { Deployment } from "../systems/nomad/schemas";
 
 /** Long enough that three servers are not asked without end, short enough that a person sees it move. */
 const LOOK_EVERY_MS = 2_000;
-
-const groupSchema = z.object({
-  DesiredCanaries: z.number(),
-  PlacedCanaries: z.array(z.string()).nullish(),
-  Promoted: z.boolean(),
-  DesiredTotal: z.number(),
-  HealthyAllocs: z.number(),
-  UnhealthyAllocs: z.number(),
-});
-const deploymentSchema = z
-  .object({
-    Status: z.string(),
-    StatusDescription: z.string(),
-    CreateTime: z.number().optional(),
-    TaskGroups: z.record(z.string(), groupSchema).nullish(),
-  })
-  .nullable();
 
 export interface Following {
   /** Ends the looks. */
@@ -40,11 +23,9 @@ export function followDeployments(
 ): Following {
   const last = new Map<string, string>();
   const look = async (job: string): Promise<void> => {
-    const deployment = deploymentSchema.parse(
-      (await nomad.read(`/v1/job/${job}/deployment`, `Nomad's deployment of ${job}`)) ?? null,
-    );
+    const deployment = await nomad.latestDeployment(job);
     if (!deployment || (deployment.CreateTime ?? Infinity) / 1e6 < began) return;
-    const words = progressWords(deployment);
+    const words = formatProgress(deployment);
     if (last.get(job) !== words) say(`${job}: ${words}`);
     last.set(job, words);
   };
@@ -53,10 +34,7 @@ export function followDeployments(
 }
 
 /** "1 of 2 healthy, a canary first: Deployment is running". */
-export function progressWords({
-  StatusDescription,
-  TaskGroups,
-}: NonNullable<z.output<typeof deploymentSchema>>): string {
+function formatProgress({ StatusDescription, TaskGroups }: Deployment): string {
   const groups = Object.values(TaskGroups ?? {}).map(
     ({ DesiredCanaries, Promoted, DesiredTotal, HealthyAllocs, UnhealthyAllocs }) => {
       const canary = DesiredCanaries > 0 && !Promoted;

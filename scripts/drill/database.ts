@@ -3,8 +3,9 @@ import { z } from "zod";
 import { FEEDS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { duplicateRows, duplicateRuns, type IngestionRun } from "../../lab/doubles/backend/count";
-import { json, request, UnexpectedResponse } from "../systems/http";
+import { requireJson } from "../systems/http";
 import type { Duplicates } from "./result";
+import { callFunction } from "../systems/convex/functions";
 
 const runSchema = z.object({
   id: z.string().optional(),
@@ -69,18 +70,9 @@ export class DatabaseRecord {
     select?: readonly string[],
   ): Promise<z.output<T>[]> {
     const what = `the database's table ${table}`;
-    const answer = await request(`${this.convex}/api/query`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({
-        path: "data:query",
-        args: { table, filters, ...(select ? { select } : {}) },
-        format: "json",
-      }),
-      answerTimeout: ANSWER_TIMEOUT,
-    });
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return answerSchema(row).parse(json(answer, what)).value.data;
+    const args = { table, filters, select };
+    const answer = await callFunction(this.convex, "query", "data:query", args, { answerTimeout: ANSWER_TIMEOUT });
+    return answerSchema(row).parse(requireJson(answer, what)).value.data;
   }
 }
 

@@ -4,10 +4,11 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { ActDependencies } from "./act";
 import { withCount, withCrash, withVersion } from "./job-variants";
-import { Refused, type RegisteredJob } from "../systems/nomad/operator";
+import type { RegisteredJob } from "../systems/nomad/operator";
 import type { Mark, Performed } from "./scene";
 import { PLAIN_JOB } from "./tick-record";
 import { GROUP } from "./worker-jobs";
+import { UnexpectedResponse } from "../systems/http";
 
 /** Nomad gives up a crashing version after its deadline, 90 s in a lab. The rest is for the steps before and after that. */
 const REVERTED_WITHIN = Duration.seconds(150);
@@ -154,6 +155,6 @@ async function allDone(all: readonly (Promise<unknown> | undefined)[]): Promise<
 }
 
 function refusal(error: unknown): string {
-  if (error instanceof Refused) return error.message;
+  if (error instanceof UnexpectedResponse && error.explanation) return error.message;
   throw error;
 }

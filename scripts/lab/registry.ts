@@ -7,12 +7,12 @@ import { Duration } from "../../contracts/units";
 import { updateLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
 import { Engine, EngineError } from "../systems/docker";
-import { request } from "../systems/http";
+import { hasManifest, isRegistryUp } from "../systems/registry";
 
 /** How often the registry and a node's own engine are polled until they answer: for a minute, three times what making all machines takes. */
 const ENGINE_TRIES = 120;
 /** A connection that was opened while the tailnet assigned its addresses is never answered. */
-const ANSWER = Duration.seconds(2);
+const TRANSPORT = { answerTimeout: Duration.seconds(2) };
 const TRY_INTERVAL_MS = 500;
 
 /** What Postgres and MinIO begin with. */
@@ -102,7 +102,7 @@ export class LabRegistry {
     nodes: readonly string[],
     awaited: readonly ImageRole[],
   ): Promise<string> {
-    await this.answers();
+    await this.waitForRegistry();
     const before = this.lock();
     const entries: [ImageRole, LockedImage][] = [];
     const pulls = nodes.map((name) => {
@@ -135,7 +135,8 @@ export class LabRegistry {
       );
     const repository = operatorRepository(this.env.images[role], this.env.images.registry, this.lab);
     const named = `${source} ${id}`;
-    if (known.digest && known.source === named && (await this.registryHas(repository, known.digest))) return known;
+    if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
+      return known;
     onLine(`pushes ${role}`);
     const tag = `${repository}:${id.slice("sha256:".length, "sha256:".length + 12)}`;
     await this.engine.text(["tag", source, tag]);
@@ -156,35 +157,18 @@ export class LabRegistry {
   }
 
   /** @throws Error when the registry does not answer in time */
-  private async answers(): Promise<void> {
+  private async waitForRegistry(): Promise<void> {
     const [host] = operatorRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
       "/",
     );
-    const answer = await pollUntil(
-      () => this.ask(`http://${host}/v2/`),
-      (seen) => seen === 200,
-      { ms: ENGINE_TRIES * TRY_INTERVAL_MS, everyMs: TRY_INTERVAL_MS },
-    );
-    if (answer !== 200)
+    const isUp = await pollUntil(() => isRegistryUp(host, TRANSPORT), Boolean, {
+      ms: ENGINE_TRIES * TRY_INTERVAL_MS,
+      everyMs: TRY_INTERVAL_MS,
+    });
+    if (!isUp)
       throw new Error(
         `the lab's registry does not answer at ${host}, so the nodes would have nothing to run; look at it with: npm run gvfx -- lab logs registry`,
       );
-  }
-
-  private async registryHas(repository: string, digest: string): Promise<boolean> {
-    const [host, ...path] = repository.split("/");
-    const headers = {
-      accept: "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json",
-    };
-    return (await this.ask(`http://${host}/v2/${path.join("/")}/manifests/${digest}`, headers)) === 200;
-  }
-
-  /** @returns the answer's status; undefined when there was none */
-  private ask(url: string, headers?: Readonly<Record<string, string>>): Promise<number | undefined> {
-    return request(url, { headers, answerTimeout: ANSWER }).then(
-      ({ status }) => status,
-      () => undefined,
-    );
   }
 }
 

@@ -1,10 +1,11 @@
 /** Fills the lab's OpenBao with every secret that a job reads. Values are made here, stay as they are on later runs, and are shown nowhere. */
-import { z } from "zod";
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
-import { request } from "../systems/http";
+import { UnexpectedResponse } from "../systems/http";
 import { derivationOf, generatedValue } from "../keys/secrets/values";
 import type { Endpoint } from "../systems/lab/credentials";
+import { VaultClient } from "../systems/vault";
+import { ConsulClient } from "../systems/consul/client";
 
 /** What the doubles ask for although the app does not require it: the exchange wants a key and a signature, the alert sink a token. */
 const ASKED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
@@ -40,17 +41,17 @@ function valueOf(secret: Secret, env: Environment, made: Readonly<Record<string,
   return secret.origin === "derived" ? derivationOf(secret).make(env, made) : generatedValue(secret.field);
 }
 
-const keysSchema = z.object({ data: z.object({ data: z.record(z.string(), z.string()) }) });
-
-const tokenSchema = z.object({ SecretID: z.string().min(1) });
-
 export class LabSecrets {
+  private readonly vault: VaultClient;
+
   /** @param consul with a token that may make tokens: Consul gives its snapshots to one that may write ACLs, and no job has the lab's own */
   constructor(
     private readonly env: Environment,
-    private readonly vault: Endpoint,
+    { address, token, caPem }: Endpoint,
     private readonly consul?: Endpoint,
-  ) {}
+  ) {
+    this.vault = new VaultClient(address, { ca: caPem }, token);
+  }
 
   /**
    * Writes each path that is not there yet.
@@ -62,61 +63,49 @@ export class LabSecrets {
     if (
       this.consul &&
       this.env.dataPlane.backup.clusterSnapshots.consul.permitted &&
-      !(await this.has(SNAPSHOT_TOKEN.path))
+      !(await this.read(SNAPSHOT_TOKEN.path))
     )
       known[SNAPSHOT_TOKEN.field] = await snapshotToken(this.consul);
     let written = 0;
     for (const [path, data] of labSecrets(this.env, known)) {
-      // Check-and-set 0: only where nothing is.
-      const { status } = await this.send(path, { method: "POST", body: JSON.stringify({ options: { cas: 0 }, data }) });
-      if (status === 200) written++;
-      else if (status !== 400)
-        throw new Error(
-          `OpenBao answered ${status} to writing ${path}: the jobs that read it could not start; see: npm run gvfx -- lab logs openbao`,
-        );
+      try {
+        // Check-and-set 0: status 400 means that the secret exists.
+        await this.vault.writeSecret(this.env.vault.kvMount, path, data, undefined);
+        written++;
+      } catch (error) {
+        if (!(error instanceof UnexpectedResponse)) throw error;
+        if (error.status !== 400)
+          throw new Error(
+            `OpenBao answered ${error.status} to writing ${path}: the jobs that read it could not start; see: npm run gvfx -- lab logs openbao`,
+          );
+      }
     }
     return written;
-  }
-
-  private async has(path: string): Promise<boolean> {
-    return (await this.send(path, {})).status === 200;
   }
 
   /** Every value, for a search through what must not hold any. */
   async values(): Promise<string[]> {
     const all: string[] = [];
-    for (const path of labSecrets(this.env).keys()) {
-      const answer = await this.send(path, {});
-      if (answer.status === 200) all.push(...Object.values(keysSchema.parse(JSON.parse(answer.text)).data.data));
-    }
+    for (const path of labSecrets(this.env).keys()) all.push(...Object.values((await this.read(path)) ?? {}));
     return all;
   }
 
-  private send(path: string, options: { readonly method?: "POST"; readonly body?: string }) {
-    const { address, token, caPem } = this.vault;
-    return request(`${address}/v1/${this.env.vault.kvMount}/data/${path}`, {
-      ca: caPem,
-      headers: { "x-vault-token": token },
-      ...options,
+  /** Undefined when the secret is missing, deleted or unreadable. */
+  private async read(path: string): Promise<Readonly<Record<string, string>> | undefined> {
+    const secret = await this.vault.readSecret(this.env.vault.kvMount, path).catch((error: unknown) => {
+      if (!(error instanceof UnexpectedResponse)) throw error;
     });
+    return secret && !secret.deleted ? secret.fields : undefined;
   }
 }
 
 /** Makes a token for the backup's snapshots of Consul. */
 async function snapshotToken({ address, token, caPem }: Endpoint): Promise<string> {
-  const body = JSON.stringify({
-    Description: "gvfx-backup: snapshots of Consul",
-    Policies: [{ Name: "global-management" }],
-  });
-  const answer = await request(`${address}/v1/acl/token`, {
-    ca: caPem,
-    headers: { "x-consul-token": token },
-    method: "PUT",
-    body,
-  });
-  if (answer.status !== 200)
+  const consul = new ConsulClient(address, { ca: caPem }, token);
+  return consul.createToken("gvfx-backup: snapshots of Consul", "global-management").catch((error: unknown) => {
+    if (!(error instanceof UnexpectedResponse)) throw error;
     throw new Error(
-      `Consul answered ${answer.status} to making a token for its snapshots, so no backup could hold one; see: npm run gvfx -- lab logs consul-1`,
+      `Consul answered ${error.status} to making a token for its snapshots, so no backup could hold one; see: npm run gvfx -- lab logs consul-1`,
     );
-  return tokenSchema.parse(JSON.parse(answer.text)).SecretID;
+  });
 }

@@ -2,8 +2,8 @@
 import { isIPv4 } from "node:net";
 
 /** The IPv4 address that most of them report. Other answers, such as a maintenance page, do not count. */
-export function mostReportedAddress(answers: readonly string[]): string | undefined {
-  const addresses = answers.map((answer) => answer.trim()).filter((answer) => isIPv4(answer));
+export function mostReportedAddress(responses: readonly string[]): string | undefined {
+  const addresses = responses.map((response) => response.trim()).filter((response) => isIPv4(response));
   const votes = (address: string): number => addresses.filter((other) => other === address).length;
   return [...addresses].sort((a, b) => votes(b) - votes(a))[0];
 }

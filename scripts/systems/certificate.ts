@@ -1,11 +1,11 @@
-/** What a server's certificate says of itself. */
+/** Reads a server's TLS certificate. */
 import tls from "node:tls";
 import { Duration } from "../../contracts/units";
 import { Unreachable } from "./http";
 
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
-/** When the certificate of a server ends. Nothing is sent, so one that has ended already is read too. @throws Unreachable when nobody answers */
+/** When a server's certificate expires. No data is sent, so an expired one is read too. @throws Unreachable */
 export function readCertificateExpiry(url: string): Promise<Date> {
   const { hostname: host, port } = new URL(url);
   return new Promise((resolve, reject) => {

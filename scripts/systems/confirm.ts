@@ -1,4 +1,4 @@
-/** The environment's name as an operator's word, for what users would notice. */
+/** Requires the environment's name as confirmation of a disruptive command. */
 import type { Environment } from "../../environments/schema";
 import { isDisposable } from "./connect";
 

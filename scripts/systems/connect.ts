@@ -1,6 +1,6 @@
 /**
- * The two ways into an environment. An operator's door leads over the tailnet, by credentials in variables; a lab's leads
- * through ports on this machine, by what its states hold. Which of the two an environment has, nothing else asks.
+ * Selects how to reach an environment: over the tailnet with credentials from variables, or, for a lab, through
+ * local ports with credentials from its states. Callers do not need to know which.
  */
 import type { Environment, Lab } from "../../environments/schema";
 import { readText } from "../../contracts/text-file";
@@ -16,7 +16,7 @@ import { formatOperatorEndpoints, operatorExports } from "./operator/endpoints";
 import { operatorHints } from "./operator/hints";
 import { operatorVariables } from "./operator/variables";
 
-/** Nothing is asked, and no credential is looked for, before it is used. @param engine in which a lab's machines run */
+/** Lazy: sends no request and reads no credential until it is used. @param engine runs a lab's machines */
 export function connect(
   env: Environment,
   variables: Variables = process.env,
@@ -32,17 +32,17 @@ export function commandHints(env: Environment): CommandHints {
   return env.lab ? labHints(env.nomad.namespace) : operatorHints(env);
 }
 
-/** Whether it may be disturbed without a word: no user is on it, and what a person makes elsewhere is made by `npm run lab`. */
+/** Whether it may be disrupted without confirmation: it has no users, and `npm run lab` recreates it. */
 export function isDisposable({ lab }: Pick<Environment, "lab">): boolean {
   return lab !== undefined;
 }
 
-/** With what Terraform logs in when it plans or deploys a stack; undefined removes a variable of this process. */
+/** Terraform's credentials for a stack; undefined unsets an inherited variable. */
 export function stackVariables(env: Environment, stack: string): Variables {
   return env.lab ? labVariables(env, stack) : operatorVariables(env, stack);
 }
 
-/** Where its pages and APIs are, and what each is opened with. */
+/** Lists the environment's UIs and APIs with their credentials. */
 export function formatEndpoints(env: Environment, options: OpenOptions): string {
   if (env.lab) return formatLabEndpoints(env, env.lab, options);
   return options.env ? operatorExports(env) : formatOperatorEndpoints(env);

@@ -1,4 +1,4 @@
-/** The way into an environment: the interface of both kinds in doors.ts. */
+/** Access to an environment's systems. connect.ts selects the operator's or the lab's implementation. */
 import type { Party } from "../../constructs/tailnet/parties";
 import type { Environment } from "../../environments/schema";
 
@@ -9,7 +9,7 @@ import type { NomadEndpoint } from "./nomad/api";
 import type { SshTarget } from "./ssh";
 import type { VaultClient } from "./vault";
 
-/** Holder of the Nomad token that a command needs, with no more rights than necessary. */
+/** The least privileged Nomad token that a command needs. */
 export type NomadRole = "reader" | "operator" | "cutover-operator" | "management";
 
 /** Outputs of the stacks that have the tokens. */
@@ -21,63 +21,63 @@ export const NOMAD_TOKENS: Readonly<Record<NomadRole, { readonly stack: string; 
 };
 
 export interface ConsulEndpoint {
-  /** Of several servers, or one; the first is the one that people know. */
+  /** One or more servers; the first is the one shown in messages. */
   readonly addresses: readonly string[];
   /** The cutover operator's. */
   readonly token: string;
   readonly transport: TransportOptions;
-  /** Where the authority of its certificate is taken from, for sentences; a lab has its own. */
+  /** The variable that names the CA file, for messages; unset in a lab. */
   readonly caVariable?: string;
 }
 
 export interface ServiceAddress {
-  /** Of the machine. */
+  /** The machine's name. */
   readonly name: string;
   readonly address: string;
   readonly port: number;
-  /** As the environment writes it. @default by address and port */
+  /** The URL in the environment file. @default built from address and port */
   readonly url?: string;
 }
 
 /** A machine on the tailnet from which connections to others can be tested. */
 export interface ProbeHost extends Party {
-  /** Runs a shell script there; its lines. */
+  /** Runs a shell script on the host and returns its output lines. */
   readonly run: (script: string, signal: AbortSignal) => Promise<readonly string[]>;
 }
 
 export interface Connection {
   /** With the host keys that are known only once a lab is up. */
   readonly env: Environment;
-  /** Of the shell: a secret that is given there under its own name comes first. */
+  /** The process environment. A secret that is set here overrides Vault. */
   readonly variables: Variables;
   /** The credentials that are set, with the rights of a deploy. @throws Error when a variable names a file that cannot be read */
   credentials(): Credentials;
-  /** File of the key that opens the machines. @default what the operator's ssh finds */
+  /** The SSH private key file. @default the operator's SSH configuration */
   identityFile(): string | undefined;
   /** @throws MissingCredential */
-  nomad(holder: NomadRole): NomadEndpoint;
+  nomad(role: NomadRole): NomadEndpoint;
   /** @throws MissingCredential, except for "anybody" */
   consul(): ConsulEndpoint;
   consul(who: "anybody"): Omit<ConsulEndpoint, "token"> & Partial<Pick<ConsulEndpoint, "token">>;
-  /** @param may what the token must be good for, in a few words @throws MissingCredential */
-  vault(may: string, transport?: TransportOptions): VaultClient;
-  /** @param name of an app node, or "legacy" @throws Error when there is none, or nobody knows its host key */
+  /** @param purpose what the token must be good for, in a few words @throws MissingCredential */
+  vault(purpose: string, transport?: TransportOptions): VaultClient;
+  /** @param name of an app node, or "legacy" @throws Error when there is none, or its host key is unknown */
   machine(name: string): SshTarget;
   /**
-   * URLs of places that are equivalent for the caller; in a lab, those that it publishes.
+   * URLs of interchangeable services; in a lab, the published ones.
    * @param what name of the service there, for the error message
    * @throws Error when none can be reached
    */
-  urls(what: string, places: readonly ServiceAddress[]): string[];
-  /** Where this machine reaches what others reach at an address, `host:port`. @throws Error when it does not */
+  urls(what: string, services: readonly ServiceAddress[]): string[];
+  /** Translates a cluster address, `host:port`, for this machine. @throws Error when it is not published */
   reach(address: string): string;
   /** Machines from which access can be tested, the operator's own among them. @throws Error when the environment has no tailnet */
   probeHosts(): readonly ProbeHost[];
-  /** What a worker's lease program answers at /state. */
+  /** Reads /state from a worker's lease program. */
   workerState(worker: RegisteredWorker): Promise<unknown>;
 }
 
-/** What a credential opens; undefined where it is missing. */
+/** Returns the result of `open`, or undefined when a credential is missing. */
 export function ifCredentialed<T>(open: () => T): T | undefined {
   try {
     return open();
@@ -87,7 +87,7 @@ export function ifCredentialed<T>(open: () => T): T | undefined {
   }
 }
 
-/** The commands that help, as they are typed for an environment. */
+/** Commands that messages suggest to the operator, for one environment. */
 export interface CommandHints {
   readonly deploy: string;
   readonly deployStack: (stack: string) => string;
@@ -95,31 +95,31 @@ export interface CommandHints {
   readonly diffStack: (stack: string) => string;
   readonly status: string;
   readonly lease: string;
-  /** Why a job is not well. */
+  /** Explains why a job is unhealthy. */
   readonly job: (id: string) => string;
-  /** What a job's copies write. */
+  /** Shows a job's logs. */
   readonly log: (job: string) => string;
-  /** What an allocation wrote before it ended. */
+  /** Shows a stopped allocation's logs. */
   readonly allocation: (job: string, id: string) => string;
-  /** Has the scheduler look at a job again. */
+  /** Forces a new evaluation of a job. */
   readonly evaluation: (job: string) => string;
-  /** Stops an allocation, which is placed anew. */
+  /** Stops an allocation, so that Nomad reschedules it. */
   readonly moved: (allocation: string) => string;
-  /** What a machine says, or one of its units. */
+  /** Shows the logs of a machine or one of its units. */
   readonly machine: (name: string, unit?: "nomad") => string;
-  /** What Consul's servers say. @param name one that is not well */
+  /** Diagnoses Consul's servers. @param name of an unhealthy server */
   readonly consul: (name?: string) => string;
   readonly vault: string;
   readonly sealed: string;
-  /** What Nomad's configuration on a node is. */
+  /** Lists Nomad's configuration files on a node. */
   readonly configuration: (node: string) => string;
-  /** Runs a shell's words on the legacy host. @param words without single quotes */
-  readonly onLegacy: (words: string) => string;
-  /** How Vault is called there. */
+  /** Runs a shell command on the legacy host. @param command without single quotes */
+  readonly onLegacy: (command: string) => string;
+  /** "Vault" or "OpenBao". */
   readonly vaultName: string;
 }
 
-/** What `gvfx open` is asked for. */
+/** Options of `gvfx open`. */
 export interface OpenOptions {
   readonly tokens: boolean;
   /** Shell exports instead. */

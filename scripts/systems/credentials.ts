@@ -7,7 +7,7 @@ import type { Variables } from "../command/io";
 export interface Credentials {
   readonly consulToken?: string;
   readonly vaultToken?: string;
-  /** PEM of the authority of Consul's certificates. */
+  /** PEM of the CA of Consul's certificates. */
   readonly consulCa?: string;
   readonly vaultCa?: string;
   readonly registryCa?: string;
@@ -16,7 +16,7 @@ export interface Credentials {
   readonly registry?: RegistryCredentials;
 }
 
-/** A credential is missing, so something is not asked. The message names it, and where it is taken from. */
+/** A request was not sent because a credential is missing. The message names it and its source. */
 export class MissingCredential extends Error {}
 
 const SECRET_VARIABLES = [

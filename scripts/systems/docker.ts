@@ -104,10 +104,10 @@ export class Engine {
     // A program may end before it has read everything: its status tells whether that is an error.
     child.stdin?.on("error", () => undefined).end(input);
     const status = await new Promise<number>((done, failed) => {
-      child.once("error", (error) => failed(this.missing(error)));
+      child.once("error", (error) => failed(this.toSpawnError(error)));
       child.once("close", (code) => done(code ?? 1));
     });
-    const reason = status === 0 ? undefined : unavailable(complaint);
+    const reason = status === 0 ? undefined : classifyFailure(complaint);
     if (reason) throw new EngineError(reason, explain(reason, complaint, this.within));
     return { status, output, complaint };
   }
@@ -119,10 +119,10 @@ export class Engine {
   async text(args: readonly string[], options: EngineCall = {}): Promise<string> {
     const { status, output, complaint } = await this.call(args, options);
     if (status === 0) return output;
-    const said = complaint.trim() || output.trim() || `status ${status}`;
+    const detail = complaint.trim() || output.trim() || `status ${status}`;
     throw new EngineError(
-      /No such container|is not running|no such object/i.test(said) ? "no-container" : "failed",
-      `docker ${args.slice(0, 4).join(" ")} failed: ${said}`,
+      /No such container|is not running|no such object/i.test(detail) ? "no-container" : "failed",
+      `docker ${args.slice(0, 4).join(" ")} failed: ${detail}`,
     );
   }
 
@@ -138,7 +138,7 @@ export class Engine {
     const wait = (): void => undefined;
     process.on("SIGINT", wait);
     return new Promise<number>((done, failed) => {
-      child.once("error", (error) => failed(this.missing(error)));
+      child.once("error", (error) => failed(this.toSpawnError(error)));
       child.once("close", (code, signal) => done(code ?? (signal === "SIGINT" ? 130 : 1)));
     }).finally(() => process.removeListener("SIGINT", wait));
   }
@@ -164,7 +164,7 @@ export class Engine {
       stream.once("end", () => rest && onLine(rest));
     }
     return new Promise<number>((done, failed) => {
-      child.once("error", (error) => failed(this.missing(error)));
+      child.once("error", (error) => failed(this.toSpawnError(error)));
       child.once("close", (code) => done(code ?? 1));
     }).finally(() => signal?.removeEventListener("abort", stop));
   }
@@ -195,7 +195,7 @@ export class Engine {
     }));
   }
 
-  private missing(error: Error & { readonly code?: string }): EngineError {
+  private toSpawnError(error: Error & { readonly code?: string }): EngineError {
     if (error.code === "ABORT_ERR") return new EngineError("interrupted", "interrupted while the engine worked");
     if (error.code === "ENOENT")
       return new EngineError(
@@ -206,7 +206,7 @@ export class Engine {
   }
 }
 
-function unavailable(complaint: string): "permission" | "not-running" | undefined {
+function classifyFailure(complaint: string): "permission" | "not-running" | undefined {
   if (/permission denied while trying to connect|connect: permission denied/i.test(complaint)) return "permission";
   if (
     /Cannot connect to the Docker daemon|failed to connect to the docker API|error during connect|context deadline exceeded|docker daemon is not running/i.test(
@@ -218,14 +218,14 @@ function unavailable(complaint: string): "permission" | "not-running" | undefine
 }
 
 function explain(reason: "permission" | "not-running", complaint: string, within: string | undefined): string {
-  const said = `The engine's program said: ${complaint.trim().split("\n")[0]}`;
+  const detail = `The engine's program said: ${complaint.trim().split("\n")[0]}`;
   if (within)
-    return `the engine inside ${within} does not answer, so the tasks on it cannot be seen; what it says: docker exec ${within} journalctl -u docker -n 50.\n${said}`;
-  const mend = {
+    return `the engine inside ${within} does not answer, so the tasks on it cannot be seen; what it says: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
+  const fix = {
     permission:
       "This user may not use the engine's socket. On Linux: sudo usermod -aG docker $USER, then log in anew; rootless engines: set DOCKER_HOST=unix://$XDG_RUNTIME_DIR/docker.sock",
     "not-running":
       "Start Docker Desktop, or on Linux: sudo systemctl start docker. If it runs, see where this shell looks for it: docker context ls, and the variable DOCKER_HOST",
   }[reason];
-  return `no container engine answers, and every machine of the lab is a container of it, so nothing can be seen or done. ${mend}.\n${said}`;
+  return `no container engine answers, and every machine of the lab is a container of it, so nothing can be seen or done. ${fix}.\n${detail}`;
 }

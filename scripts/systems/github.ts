@@ -38,15 +38,15 @@ export async function writeComment(
   text: string,
   create: boolean,
 ): Promise<string | undefined> {
-  const there = await writeOver(pull, await marked(pull, marker), text);
+  const there = await overwriteComment(pull, await findMarkedComments(pull, marker), text);
   if (there || !create) return there?.html_url;
   const made = commentSchema.parse(
     read(await send(pull, "POST", `/issues/${pull.number}/comments`, { body: text }), "writing a comment"),
   );
   // Another job may have made one at the same moment. The older one stays, with what was written last.
-  const older = await writeOver(
+  const older = await overwriteComment(
     pull,
-    (await marked(pull, marker)).filter(({ id }) => id < made.id),
+    (await findMarkedComments(pull, marker)).filter(({ id }) => id < made.id),
     text,
   );
   if (older) await send(pull, "DELETE", `/issues/comments/${made.id}`);
@@ -54,7 +54,7 @@ export async function writeComment(
 }
 
 /** Comments that begin with the marker and may be overwritten, oldest first. People may quote the marker, so only comments of the token's owner count; apps quote nothing. */
-async function marked(pull: PullRequest, marker: string): Promise<Comment[]> {
+async function findMarkedComments(pull: PullRequest, marker: string): Promise<Comment[]> {
   const found: z.output<typeof commentsSchema> = [];
   for (let page = 1, more = true; more; page++) {
     const comments = commentsSchema.parse(
@@ -66,43 +66,47 @@ async function marked(pull: PullRequest, marker: string): Promise<Comment[]> {
     found.push(...comments.filter(({ body }) => body?.startsWith(marker)));
     more = comments.length === PAGE;
   }
-  const people = found.some(({ user }) => user?.type === "User") ? await personOf(pull) : undefined;
+  const people = found.some(({ user }) => user?.type === "User") ? await readTokenOwner(pull) : undefined;
   return found.filter(({ user }) => user && (user.type !== "User" || (people !== undefined && user.login === people)));
 }
 
 /** Login of the token's owner; undefined for tokens of jobs and apps, for which GitHub names no user. */
-async function personOf(pull: PullRequest): Promise<string | undefined> {
-  const answer = await send(pull, "GET", "/user");
-  return answer.status === 200 ? userSchema.parse(json(answer, "GitHub: the token's user")).login : undefined;
+async function readTokenOwner(pull: PullRequest): Promise<string | undefined> {
+  const response = await send(pull, "GET", "/user");
+  return response.status === 200 ? userSchema.parse(json(response, "GitHub: the token's user")).login : undefined;
 }
 
 /** Overwrites the first comment that the token may change: it may not change those of another app. */
-async function writeOver(pull: PullRequest, comments: readonly Comment[], text: string): Promise<Comment | undefined> {
+async function overwriteComment(
+  pull: PullRequest,
+  comments: readonly Comment[],
+  text: string,
+): Promise<Comment | undefined> {
   for (const { id } of comments) {
-    const answer = await send(pull, "PATCH", `/issues/comments/${id}`, { body: text });
-    if (!isRefusal(answer)) return commentSchema.parse(read(answer, "changing the comment"));
+    const response = await send(pull, "PATCH", `/issues/comments/${id}`, { body: text });
+    if (!isPermissionDenied(response)) return commentSchema.parse(read(response, "changing the comment"));
   }
   return undefined;
 }
 
-/** Whether the token lacks the right: a client that asks too often is refused by the same status. */
-function isRefusal({ status, headers }: HttpResponse): boolean {
+/** Whether the token lacks permission; rate limiting uses the same status. */
+function isPermissionDenied({ status, headers }: HttpResponse): boolean {
   return (
     (status === 403 && headers["retry-after"] === undefined && headers["x-ratelimit-remaining"] !== "0") ||
     status === 404
   );
 }
 
-function read(answer: HttpResponse, what: string): unknown {
-  if (answer.status === 200 || answer.status === 201) return json(answer, what);
-  const said = parseJson(answer.text);
+function read(response: HttpResponse, what: string): unknown {
+  if (response.status === 200 || response.status === 201) return json(response, what);
+  const said = parseJson(response.text);
   const message = isRecord(said) && typeof said.message === "string" ? ` (${said.message})` : "";
-  if (isRefusal(answer))
+  if (isPermissionDenied(response))
     throw new Error(
-      `GitHub answered ${answer.status}${message} to ${what}: the token may not; the job needs "permissions: ` +
+      `GitHub answered ${response.status}${message} to ${what}: the token may not; the job needs "permissions: ` +
         `pull-requests: write", and a fork's pull request is given no such token`,
     );
-  throw new UnexpectedResponse(answer.status, `GitHub: ${what}${message}`);
+  throw new UnexpectedResponse(response.status, `GitHub: ${what}${message}`);
 }
 
 /** @param path below the pull request's repository; "/user" is above it */

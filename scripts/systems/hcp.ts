@@ -1,4 +1,4 @@
-/** HCP Terraform's API (Terraform Enterprise speaks it too), as far as `gvfx hcp` asks it: paths and names are those of HashiCorp's own client, go-tfe v1.111.2. */
+/** Client for HCP Terraform and Terraform Enterprise. Paths and names follow HashiCorp's client, go-tfe v1.111.2. */
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { parseJson } from "../command/json";
@@ -31,7 +31,7 @@ const triggersSchema = z.object({
 const lockSchema = z.object({ data: idSchema });
 const stateSchema = z.object({ data: z.object({ attributes: z.object({ "hosted-state-download-url": z.string() }) }) });
 
-const refusalSchema = z.object({
+const errorSchema = z.object({
   errors: z.array(z.union([z.string(), z.object({ title: z.string().nullish(), detail: z.string().nullish() })])),
 });
 
@@ -69,29 +69,29 @@ export class HcpClient {
   ) {}
 
   async project(name: string): Promise<string | undefined> {
-    return this.named(
+    return this.findIdByName(
       `/organizations/${this.organization}/projects?filter%5Bnames%5D=${encodeURIComponent(name)}`,
       name,
     );
   }
 
   async createProject(name: string): Promise<string> {
-    return this.created(`/organizations/${this.organization}/projects`, { type: "projects", attributes: { name } });
+    return this.create(`/organizations/${this.organization}/projects`, { type: "projects", attributes: { name } });
   }
 
   async agentPool(name: string): Promise<string | undefined> {
-    return this.named(`/organizations/${this.organization}/agent-pools?q=${encodeURIComponent(name)}`, name);
+    return this.findIdByName(`/organizations/${this.organization}/agent-pools?q=${encodeURIComponent(name)}`, name);
   }
 
   async workspace(name: string): Promise<Workspace | undefined> {
-    const answer = await this.send(
+    const response = await this.send(
       "GET",
       `/organizations/${this.organization}/workspaces/${encodeURIComponent(name)}`,
       undefined,
       [200, 404],
     );
-    if (answer === undefined) return undefined;
-    const { data } = workspaceSchema.parse(answer);
+    if (response === undefined) return undefined;
+    const { data } = workspaceSchema.parse(response);
     const related = (relation: string): string | undefined => {
       const to = data.relationships[relation]?.data;
       return to && !Array.isArray(to) ? to.id : undefined;
@@ -107,7 +107,7 @@ export class HcpClient {
   }
 
   async createWorkspace(attributes: object, projectId: string): Promise<string> {
-    return this.created(`/organizations/${this.organization}/workspaces`, {
+    return this.create(`/organizations/${this.organization}/workspaces`, {
       type: "workspaces",
       attributes,
       relationships: project(projectId),
@@ -126,7 +126,10 @@ export class HcpClient {
   /** Ids of workspaces that may read its state. */
   async stateReaders(id: string): Promise<string[]> {
     return (
-      await this.all(`/workspaces/${id}/relationships/remote-state-consumers`, (answer) => idsSchema.parse(answer).data)
+      await this.all(
+        `/workspaces/${id}/relationships/remote-state-consumers`,
+        (response) => idsSchema.parse(response).data,
+      )
     ).map((reader) => reader.id);
   }
 
@@ -143,7 +146,7 @@ export class HcpClient {
     return (
       await this.all(
         `/workspaces/${id}/run-triggers?filter%5Brun-trigger%5D%5Btype%5D=inbound`,
-        (answer) => triggersSchema.parse(answer).data,
+        (response) => triggersSchema.parse(response).data,
       )
     ).map((trigger) => ({ id: trigger.id, sourceId: trigger.relationships.sourceable.data.id }));
   }
@@ -187,20 +190,20 @@ export class HcpClient {
 
   /** Text of a workspace's current state; undefined when it has none. */
   async state(id: string): Promise<string | undefined> {
-    const answer = await this.send("GET", `/workspaces/${id}/current-state-version`, undefined, [200, 404]);
-    if (answer === undefined) return undefined;
-    const at = new URL(stateSchema.parse(answer).data.attributes["hosted-state-download-url"]);
+    const response = await this.send("GET", `/workspaces/${id}/current-state-version`, undefined, [200, 404]);
+    if (response === undefined) return undefined;
+    const at = new URL(stateSchema.parse(response).data.attributes["hosted-state-download-url"]);
     const what = "HCP Terraform's download of a state";
     const first = await request(at.href, {
       ...this.transport,
-      headers: at.origin === this.address ? this.login() : {},
+      headers: at.origin === this.address ? this.authHeader() : {},
     });
-    // Where the file itself lies, its address is the right to it, and the token has no business.
+    // The storage URL is signed, so the token is not sent there.
     const file =
       first.headers.location === undefined
         ? first
         : await request(new URL(first.headers.location, at).href, this.transport);
-    if (file.status !== 200) throw new HcpRefusal(file.status, what, reasonsIn(file.text));
+    if (file.status !== 200) throw new HcpRefusal(file.status, what, parseErrors(file.text));
     return file.text;
   }
 
@@ -238,51 +241,51 @@ export class HcpClient {
     await unlock();
   }
 
-  private async named(path: string, name: string): Promise<string | undefined> {
-    return (await this.all(path, (answer) => namedSchema.parse(answer).data)).find(
+  private async findIdByName(path: string, name: string): Promise<string | undefined> {
+    return (await this.all(path, (response) => namedSchema.parse(response).data)).find(
       ({ attributes }) => attributes.name === name,
     )?.id;
   }
 
   private async keys(path: string): Promise<string[]> {
-    return (await this.all(path, (answer) => variablesSchema.parse(answer).data))
+    return (await this.all(path, (response) => variablesSchema.parse(response).data))
       .filter(({ attributes }) => attributes.category === "env")
       .map(({ attributes }) => attributes.key);
   }
 
-  /** Who may not see variable sets is told 404, and so is who asks an installation that has none. */
+  /** Status 404 means that the token may not see variable sets, or the installation has none. */
   private async keysOfSets(path: string, globalOnly = false): Promise<string[]> {
     const sets = (
-      await this.all(path, (answer) => (answer === undefined ? [] : setsSchema.parse(answer).data), [200, 404])
+      await this.all(path, (response) => (response === undefined ? [] : setsSchema.parse(response).data), [200, 404])
     ).filter(({ attributes }) => attributes.global || !globalOnly);
     return (await Promise.all(sets.map(({ id }) => this.keys(`/varsets/${id}/relationships/vars`)))).flat();
   }
 
-  private async created(path: string, data: object): Promise<string> {
+  private async create(path: string, data: object): Promise<string> {
     return z.object({ data: idSchema }).parse(await this.send("POST", path, { data }, [201])).data.id;
   }
 
   /** Every page of a list. */
   private async all<T>(
     path: string,
-    read: (answer: unknown) => readonly T[],
+    read: (response: unknown) => readonly T[],
     accepted: readonly number[] = [200],
   ): Promise<T[]> {
     const found: T[] = [];
     for (let page: number | null = 1; page !== null;) {
-      const answer = await this.send(
+      const response = await this.send(
         "GET",
         `${path}${path.includes("?") ? "&" : "?"}page%5Bsize%5D=100&page%5Bnumber%5D=${page}`,
         undefined,
         accepted,
       );
-      found.push(...read(answer));
-      page = nextSchema.parse(answer ?? {}).meta?.pagination["next-page"] ?? null;
+      found.push(...read(response));
+      page = nextSchema.parse(response ?? {}).meta?.pagination["next-page"] ?? null;
     }
     return found;
   }
 
-  private login(): { readonly authorization: string } {
+  private authHeader(): { readonly authorization: string } {
     return { authorization: `Bearer ${this.token}` };
   }
 
@@ -298,27 +301,27 @@ export class HcpClient {
     secret?: string,
   ): Promise<unknown> {
     const what = `HCP Terraform's ${method} ${path.replace(/\?.*/, "")}`;
-    const answer = await request(`${this.address}/api/v2${path}`, {
+    const response = await request(`${this.address}/api/v2${path}`, {
       ...this.transport,
       method,
-      headers: { ...this.login(), ...(body === undefined ? {} : { "content-type": CONTENT_TYPE }) },
+      headers: { ...this.authHeader(), ...(body === undefined ? {} : { "content-type": CONTENT_TYPE }) },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
-    if (!accepted.includes(answer.status))
+    if (!accepted.includes(response.status))
       throw new HcpRefusal(
-        answer.status,
+        response.status,
         what,
-        reasonsIn(answer.text).map((reason) =>
+        parseErrors(response.text).map((reason) =>
           secret === undefined ? reason : reason.replaceAll(secret, "(its value)"),
         ),
       );
-    return answer.status === 204 || answer.status === 404 ? undefined : json(answer, what);
+    return response.status === 204 || response.status === 404 ? undefined : json(response, what);
   }
 }
 
 /** "Name has already been taken": what a refusal says for people, the detail before the kind. */
-function reasonsIn(text: string): string[] {
-  const { data } = refusalSchema.safeParse(parseJson(text));
+function parseErrors(text: string): string[] {
+  const { data } = errorSchema.safeParse(parseJson(text));
   return (data?.errors ?? []).flatMap(
     (error) => (typeof error === "string" ? error : (error.detail ?? error.title)) ?? [],
   );

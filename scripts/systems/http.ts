@@ -7,13 +7,13 @@ import { refuseExampleHost } from "./example-hosts";
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Every request made here is a small one. */
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** Node tries the addresses of a name for 250 ms each by default, which a slow line exceeds. */
 const ADDRESS_ATTEMPT = Duration.seconds(2);
-/** The largest answer, every device of a tailnet, is well below. */
+/** The largest response, every device of a tailnet, is well below. */
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 
-/** Why there was no answer. */
+/** Why there was no response. */
 export type UnreachableReason =
   | "refused"
   | "timeout"
@@ -25,36 +25,38 @@ export type UnreachableReason =
   | "interrupted"
   | "other";
 
-/** There was no HTTP answer at all. */
+/** There was no HTTP response at all. */
 export class Unreachable extends Error {
-  /** @param heard whether the request may have reached a server, which may still carry it out */
+  /** @param maybeReceived whether the request may have reached a server, which may still carry it out */
   constructor(
     readonly reason: UnreachableReason,
     message: string,
-    readonly heard = false,
+    readonly maybeReceived = false,
   ) {
     super(message);
     this.name = "Unreachable";
   }
 }
 
-/** The answer has an unexpected status or form. Its body is left out: it may repeat what was sent. */
+/** The response has an unexpected status or format. Its body is omitted by default: it may repeat a secret that was sent. */
 export class UnexpectedResponse extends Error {
+  /** @param explanation the server's own reason, where it is safe to show; it becomes the message */
   constructor(
     readonly status: number,
     what: string,
+    readonly explanation?: string,
   ) {
-    super(`${what} answered with status ${status}`);
+    super(explanation ?? `${what} answered with status ${status}`);
     this.name = "UnexpectedAnswer";
   }
 }
 
 export interface TransportOptions {
-  /** PEM of the authority to trust. @default the system's */
+  /** PEM of the CA to trust. @default the system's CAs */
   readonly ca?: string;
   /** Name that the server's certificate must carry. @default the URL's host */
   readonly serverName?: string;
-  /** Ends the request. */
+  /** Aborts the request. */
   readonly signal?: AbortSignal;
   /** @default 5 s */
   readonly connectTimeout?: Duration;
@@ -66,8 +68,8 @@ export interface RequestOptions extends TransportOptions {
   readonly method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
-  /** Takes the body of an answer with status 200 piece by piece: of any size, with {@link answerTimeout} for each piece. */
-  readonly onData?: (piece: Buffer) => void;
+  /** Streams the body of a 200 response, of any size. {@link answerTimeout} then applies to each chunk. */
+  readonly onData?: (chunk: Buffer) => void;
 }
 
 export interface HttpResponse {
@@ -84,7 +86,7 @@ export interface ClockOffset {
   readonly uncertainty: number;
 }
 
-/** @throws Unreachable when there is no HTTP answer */
+/** @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   const { protocol, host } = new URL(url);
   const secure = protocol === "https:";
@@ -95,12 +97,12 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     signal,
     onData,
     connectTimeout = CONNECT_TIMEOUT,
-    answerTimeout = ANSWER_TIMEOUT,
+    answerTimeout = RESPONSE_TIMEOUT,
   } = options;
-  const bounds = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT.milliseconds, keepAlive: false };
+  const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT.milliseconds, keepAlive: false };
   const agent = secure
-    ? new https.Agent({ ...bounds, ca: options.ca, ...(options.serverName ? { servername: options.serverName } : {}) })
-    : new http.Agent(bounds);
+    ? new https.Agent({ ...limits, ca: options.ca, ...(options.serverName ? { servername: options.serverName } : {}) })
+    : new http.Agent(limits);
 
   return new Promise((resolve, reject) => {
     refuseExampleHost(host);
@@ -112,11 +114,11 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
       signal,
       headers: { ...headers, ...(body === undefined ? {} : { "content-length": Buffer.byteLength(body) }) },
     });
-    const connecting = setTimeout(
+    const connectTimer = setTimeout(
       () => send.destroy(new Unreachable("timeout", `${host} did not answer within ${connectTimeout}`)),
       connectTimeout.milliseconds,
     );
-    const answering = setTimeout(
+    const responseTimer = setTimeout(
       () =>
         send.destroy(
           new Unreachable("timeout", `${host} did not finish its answer within ${answerTimeout}`, connected),
@@ -124,29 +126,29 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
       answerTimeout.milliseconds,
     );
     const settle = (): void => {
-      clearTimeout(connecting);
-      clearTimeout(answering);
+      clearTimeout(connectTimer);
+      clearTimeout(responseTimer);
     };
     const failed = (error: Error): void => {
       settle();
-      reject(error instanceof Unreachable ? error : unreachable(host, error, connected));
+      reject(error instanceof Unreachable ? error : toUnreachable(host, error, connected));
     };
 
     send.once("socket", (socket) =>
       socket.once(secure ? "secureConnect" : "connect", () => {
         connected = true;
-        clearTimeout(connecting);
+        clearTimeout(connectTimer);
       }),
     );
     send.once("error", failed);
     send.once("response", (response) => {
-      clearTimeout(connecting);
+      clearTimeout(connectTimer);
       const arrivedAt = Date.now();
       const chunks: Buffer[] = [];
       let length = 0;
       response.on("data", (chunk: Buffer) => {
         if (onData && response.statusCode === 200) {
-          answering.refresh();
+          responseTimer.refresh();
           return onData(chunk);
         }
         chunks.push(chunk);
@@ -169,15 +171,59 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
   });
 }
 
+interface FailoverOptions extends RequestOptions {
+  /** Whether to try the next server despite this response. It is returned if no server gives a better one. @default never */
+  readonly skip?: (response: HttpResponse) => boolean;
+}
+
+/** Tries each server in turn. @throws Unreachable for the first address, which operators know, when none responds */
+export async function requestAny(
+  system: string,
+  addresses: readonly string[],
+  path: string,
+  { skip, ...options }: FailoverOptions,
+): Promise<HttpResponse> {
+  let firstError: unknown;
+  let skipped: HttpResponse | undefined;
+  for (const address of addresses) {
+    try {
+      const response = await request(address.replace(/\/$/, "") + path, options);
+      if (!skip?.(response)) return response;
+      skipped = response;
+    } catch (error) {
+      if (!isRetryable(error, options.method)) throw error;
+      firstError ??= error;
+    }
+  }
+  if (skipped) return skipped;
+  throw firstError ?? new Unreachable("other", `no address of ${system} is known`);
+}
+
+/** A POST that may have reached a server is never sent again: it may have taken effect. */
+export function isRetryable(error: unknown, method: RequestOptions["method"]): boolean {
+  return error instanceof Unreachable && error.reason !== "interrupted" && !(method === "POST" && error.maybeReceived);
+}
+
+/** @throws UnexpectedResponse unless the status is 200 */
+export function requireOk(response: HttpResponse, what: string): HttpResponse {
+  if (response.status !== 200) throw new UnexpectedResponse(response.status, what);
+  return response;
+}
+
+/** @throws UnexpectedResponse unless the status is 200 and the body is JSON */
+export function requireJson(response: HttpResponse, what: string): unknown {
+  return json(requireOk(response, what), what);
+}
+
 /**
- * The answer's body as JSON.
+ * Parses the response body as JSON.
  * @throws UnexpectedResponse when it is none
  */
-export function json(answer: HttpResponse, what: string): unknown {
+export function json(response: HttpResponse, what: string): unknown {
   try {
-    return JSON.parse(answer.text);
+    return JSON.parse(response.text);
   } catch {
-    throw new UnexpectedResponse(answer.status, `${what} (no JSON)`);
+    throw new UnexpectedResponse(response.status, `${what} (no JSON)`);
   }
 }
 
@@ -187,11 +233,11 @@ export function estimateClockOffset(
   sentAt: number,
   arrivedAt: number,
 ): ClockOffset | undefined {
-  const theirs = typeof date === "number" ? date * 1_000 : Date.parse(date ?? "");
-  return Number.isNaN(theirs)
+  const serverTime = typeof date === "number" ? date * 1_000 : Date.parse(date ?? "");
+  return Number.isNaN(serverTime)
     ? undefined
     : {
-        milliseconds: Math.round(theirs + 500 - (sentAt + arrivedAt) / 2),
+        milliseconds: Math.round(serverTime + 500 - (sentAt + arrivedAt) / 2),
         uncertainty: 500 + (arrivedAt - sentAt) / 2,
       };
 }
@@ -212,8 +258,8 @@ const REASONS: Readonly<Record<string, UnreachableReason>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: "untrusted",
 };
 
-function unreachable(host: string, error: Error & { readonly code?: string }, heard: boolean): Unreachable {
+function toUnreachable(host: string, error: Error & { readonly code?: string }, maybeReceived: boolean): Unreachable {
   const code = error.code ?? "";
   const reason = REASONS[code] ?? (/CERT|SIGNATURE|SELF_SIGNED|ISSUER/.test(code) ? "untrusted" : "other");
-  return new Unreachable(reason, `${host}: ${error.message || code || "no answer"}`, heard);
+  return new Unreachable(reason, `${host}: ${error.message || code || "no answer"}`, maybeReceived);
 }

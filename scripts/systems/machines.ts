@@ -1,4 +1,4 @@
-/** Where an environment's machines are logged in to. */
+/** SSH targets for an environment's machines. */
 import type { Environment } from "../../environments/schema";
 import type { SshTarget } from "./ssh";
 
@@ -8,7 +8,7 @@ export const LEGACY = "legacy";
 /**
  * @param name of an app node, or LEGACY
  * @param identityFile of the key that opens it. @default what the operator's ssh finds
- * @throws Error when there is no such machine, or nobody knows its host key
+ * @throws Error when there is no such machine, or its host key is unknown
  */
 export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
   const machine = name === LEGACY ? legacy.host : nodes.find((node) => node.name === name);

@@ -1,7 +1,16 @@
 /** An image registry (OCI distribution API): does it answer, may these credentials pull, and what does it have? */
 import { createHash } from "node:crypto";
 import { z } from "zod";
-import { json, request, Unreachable, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
+import {
+  json,
+  request,
+  requireJson,
+  UnexpectedResponse,
+  Unreachable,
+  type HttpResponse,
+  type RequestOptions,
+  type TransportOptions,
+} from "./http";
 
 export interface RegistryCredentials {
   readonly username: string;
@@ -44,6 +53,24 @@ const manifestSchema = z.union([
 /** A blob is served by a CDN or an object store, one or two redirects away. */
 const MAX_REDIRECTS = 5;
 
+export const registryCurlHint = (host: string): string => `curl -i https://${host}/v2/`;
+
+/** Whether an open, plain-HTTP registry such as the lab's is up. */
+export function isRegistryUp(host: string, transport: TransportOptions): Promise<boolean> {
+  return isServed(`http://${host}/v2/`, transport);
+}
+
+/** Whether an open, plain-HTTP registry has a single-platform image. @param repository with its host */
+export function hasManifest(repository: string, digest: string, transport: TransportOptions): Promise<boolean> {
+  const [host, ...path] = repository.split("/");
+  const accept = "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";
+  return isServed(`http://${host}/v2/${path.join("/")}/manifests/${digest}`, { ...transport, headers: { accept } });
+}
+
+async function isServed(url: string, options: RequestOptions): Promise<boolean> {
+  return (await request(url, options).catch(() => undefined))?.status === 200;
+}
+
 export class RegistryClient {
   private probed: Promise<RegistryState> | undefined;
 
@@ -70,11 +97,11 @@ export class RegistryClient {
     // Listing tags is within the right to pull, and needs no image to exist.
     const url = `${scheme}://${this.host}/v2/${repository}/tags/list?n=1`;
     const first = await request(url, this.transport);
-    const answer = first.status === 401 ? await this.authenticated(url, first, scheme, repository) : first;
-    if (answer === undefined || answer.status === 401 || answer.status === 403) return "refused";
-    if (answer.status === 404) return "no-such-repository";
-    if (answer.status === 200) return "granted";
-    throw new UnexpectedResponse(answer.status, `${this.host}/${repository}`);
+    const response = first.status === 401 ? await this.authenticate(url, first, scheme, repository) : first;
+    if (response === undefined || response.status === 401 || response.status === 403) return "refused";
+    if (response.status === 404) return "no-such-repository";
+    if (response.status === 200) return "granted";
+    throw new UnexpectedResponse(response.status, `${this.host}/${repository}`);
   }
 
   /**
@@ -83,8 +110,8 @@ export class RegistryClient {
    * @throws UnexpectedResponse with status 401 or 403 when it may not be read
    */
   async digest(repository: string, reference: string): Promise<string | undefined> {
-    const answer = await this.get(repository, `manifests/${reference}`);
-    return answer && digestOf(answer);
+    const response = await this.get(repository, `manifests/${reference}`);
+    return response && digestOf(response);
   }
 
   /**
@@ -92,9 +119,9 @@ export class RegistryClient {
    * @throws UnexpectedResponse with status 401 or 403 when it may not be read
    */
   async platforms(repository: string, reference: string): Promise<ReadonlyMap<string, string> | undefined> {
-    const answer = await this.get(repository, `manifests/${reference}`);
-    if (!answer) return undefined;
-    const manifest = manifestSchema.parse(json(answer, this.host));
+    const response = await this.get(repository, `manifests/${reference}`);
+    if (!response) return undefined;
+    const manifest = manifestSchema.parse(json(response, this.host));
     if ("manifests" in manifest)
       return new Map(
         manifest.manifests
@@ -106,7 +133,7 @@ export class RegistryClient {
           .reverse(),
       );
     const config = await this.get(repository, `blobs/${manifest.config.digest}`);
-    return config && new Map([[formatPlatform(platformSchema.parse(json(config, this.host))), digestOf(answer)]]);
+    return config && new Map([[formatPlatform(platformSchema.parse(json(config, this.host))), digestOf(response)]]);
   }
 
   /** A manifest or a blob; undefined when there is none. */
@@ -115,15 +142,15 @@ export class RegistryClient {
     const headers = { accept: MANIFESTS };
     let url = `${scheme}://${this.host}/v2/${repository}/${path}`;
     const first = await request(url, { ...this.transport, headers });
-    let answer = first.status === 401 ? await this.authenticated(url, first, scheme, repository, headers) : first;
-    for (let hops = 0; hops < MAX_REDIRECTS && answer?.headers.location && answer.status !== 200; hops++) {
-      url = new URL(answer.headers.location, url).href;
+    let response = first.status === 401 ? await this.authenticate(url, first, scheme, repository, headers) : first;
+    for (let hops = 0; hops < MAX_REDIRECTS && response?.headers.location && response.status !== 200; hops++) {
+      url = new URL(response.headers.location, url).href;
       // The location is signed, and may be another host: credentials stay with the registry.
-      answer = await request(url, { ...this.transport, headers });
+      response = await request(url, { ...this.transport, headers });
     }
-    if (answer?.status === 404) return undefined;
-    if (answer?.status !== 200) throw new UnexpectedResponse(answer?.status ?? 401, `${this.host}/${repository}`);
-    return answer;
+    if (response?.status === 404) return undefined;
+    if (response?.status !== 200) throw new UnexpectedResponse(response?.status ?? 401, `${this.host}/${repository}`);
+    return response;
   }
 
   private async probe(): Promise<RegistryState> {
@@ -142,7 +169,7 @@ export class RegistryClient {
   }
 
   /** Answers the registry's challenge; undefined when the credentials are not accepted. */
-  private async authenticated(
+  private async authenticate(
     url: string,
     challenged: HttpResponse,
     scheme: string,
@@ -168,10 +195,9 @@ export class RegistryClient {
       throw new UnexpectedResponse(401, `${this.host} (its token service ${realm.host} is not reached by TLS)`);
     if (bearer.service) realm.searchParams.set("service", bearer.service);
     realm.searchParams.set("scope", `repository:${repository}:pull`);
-    const given = await request(realm.href, { ...this.transport, headers: basic });
-    if (given.status === 401 || given.status === 403) return undefined;
-    if (given.status !== 200) throw new UnexpectedResponse(given.status, realm.host);
-    const { token, access_token: accessToken } = tokenSchema.parse(json(given, realm.host));
+    const tokenResponse = await request(realm.href, { ...this.transport, headers: basic });
+    if (tokenResponse.status === 401 || tokenResponse.status === 403) return undefined;
+    const { token, access_token: accessToken } = tokenSchema.parse(requireJson(tokenResponse, realm.host));
     return request(url, {
       ...this.transport,
       headers: { ...headers, authorization: `Bearer ${token ?? accessToken ?? ""}` },

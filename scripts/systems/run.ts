@@ -7,7 +7,7 @@ export interface RunOptions {
   readonly cwd?: string;
   /** Variables beyond those of this process; undefined removes one. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** File that takes everything the program says; emptied first. @default none */
+  /** Log file for all output; truncated first. @default none */
   readonly log?: string;
   /** Gets each line as it comes. */
   readonly onLine?: (line: string) => void;

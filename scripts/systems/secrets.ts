@@ -6,7 +6,7 @@ import { UnexpectedResponse, Unreachable } from "./http";
 import { undeleteCommand } from "./vault";
 
 /**
- * From a variable of its name, for the day on which Vault is gone too, otherwise from Vault.
+ * Reads a secret from the variable of the same name, which works while Vault is down, or else from Vault.
  * @throws Error that says where it belongs
  */
 export async function secretValue(connection: Connection, field: string): Promise<string> {

@@ -1,19 +1,19 @@
-/** Turns client errors into outcomes: a service that does not answer fails, one that could not be asked is inconclusive. */
+/** Turns client errors into outcomes: an unreachable service fails, and a check that cannot run is inconclusive. */
 import { ZodError } from "zod";
 import { UnexpectedResponse, Unreachable } from "./http";
 import { fail, inconclusive, type Outcome } from "../command/outcome";
 
 export interface Service {
-  /** Name, for sentences. */
+  /** Name, for messages. */
   readonly name: string;
   readonly address: string;
   /** A public service: no field of the environment file has its address. @default false */
   readonly public?: boolean;
-  /** Environment variable that names the authority's PEM file, where there is one. */
+  /** Environment variable that names the CA's PEM file, where there is one. */
   readonly caVariable?: string;
   /** That variable is set. */
   readonly caGiven?: boolean;
-  /** Command that looks at it by hand. */
+  /** Command that checks the service manually. */
   readonly look: string;
 }
 
@@ -21,13 +21,9 @@ export interface Service {
  * Runs a check of a service.
  * @param after the check that says whether the service answers at all; left out for that one itself
  */
-export async function checkService(
-  service: Service,
-  question: () => Promise<Outcome>,
-  after?: string,
-): Promise<Outcome> {
+export async function checkService(service: Service, check: () => Promise<Outcome>, after?: string): Promise<Outcome> {
   try {
-    return await question();
+    return await check();
   } catch (error) {
     if (after !== undefined && error instanceof Unreachable && error.reason !== "interrupted")
       return inconclusive(`not looked at: ${service.name} does not answer`, `Mend ${after} first`);
@@ -51,7 +47,7 @@ function explainError(service: Service, error: unknown): Outcome {
     case "interrupted":
       return inconclusive("no answer before the end of this run", "Run gvfx doctor again");
     case "untrusted":
-      return untrusted(service, error);
+      return explainUntrusted(service, error);
     case "not-tls":
       return fail(
         `${error.message}: no TLS is spoken there`,
@@ -64,39 +60,39 @@ function explainError(service: Service, error: unknown): Outcome {
       );
     case "name":
       return service.public
-        ? notFromHere(service, error)
+        ? explainNoEgress(service, error)
         : fail(error.message, `${correct}make this machine resolve the name: getent hosts ${hostname}`);
     case "timeout":
     case "unrouted":
       return service.public
-        ? notFromHere(service, error)
+        ? explainNoEgress(service, error)
         : fail(
             error.message,
             `Join this machine to the tailnet (tailscale status), see that its policy lets you reach ${address}, then: ${look}`,
           );
     default:
       return service.public
-        ? notFromHere(service, error)
+        ? explainNoEgress(service, error)
         : fail(error.message, `${correct}start ${name}; then: ${look}`);
   }
 }
 
-/** Without a way to the internet, this machine cannot tell whether the service works. */
-function notFromHere({ look }: Service, error: Unreachable): Outcome {
+/** Without internet access, this machine cannot tell whether the service works. */
+function explainNoEgress({ look }: Service, error: Unreachable): Outcome {
   return inconclusive(error.message, `Give this machine a way to the internet, then: ${look}`);
 }
 
-function untrusted({ name, address, caVariable, caGiven }: Service, error: Unreachable): Outcome {
+function explainUntrusted({ name, address, caVariable, caGiven }: Service, error: Unreachable): Outcome {
   if (caVariable && !caGiven)
     return inconclusive(
       `${error.message}: this machine does not know the authority`,
       `export ${caVariable}=<PEM file of the authority that signed ${name}'s certificate>`,
     );
-  const authority = caVariable
+  const caFix = caVariable
     ? `the file in ${caVariable} must hold the authority that signed it`
     : "see that no proxy is in between";
   return fail(
     `${error.message}: Terraform and the nodes would refuse it too`,
-    `Give ${name} a certificate that is valid for ${new URL(address).hostname}; ${authority}`,
+    `Give ${name} a certificate that is valid for ${new URL(address).hostname}; ${caFix}`,
   );
 }

@@ -4,7 +4,7 @@ import type { Connection } from "./connection";
 import { LEGACY } from "./machines";
 import { WORKER_OWNERS } from "../../contracts/services";
 
-/** Nomad's by the gateway of either app node, legacy's on its host. @throws Error when none can be reached */
+/** Returns both gateways for the Nomad side, or the legacy host. @throws Error when none is reachable */
 export function resolveSideUrls(
   { env, urls }: Connection,
   side: Side,

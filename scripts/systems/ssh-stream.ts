@@ -8,10 +8,10 @@ import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { asRoot, sshArguments, SshFailure, sshFailure, type ScriptRun, type SshTarget } from "./ssh";
 
-/** Enough of what a program says of its trouble. */
-const MAX_COMPLAINT = 4_000;
-/** So long, in milliseconds, a receiver that closed its input may still say why. */
-const LAST_WORDS_MS = 5_000;
+/** Characters of stderr that are kept. */
+const MAX_ERROR_LENGTH = 4_000;
+/** How long a receiver that closed its input may still write to stderr. */
+const STDERR_GRACE_MS = 5_000;
 
 export interface StreamEnds {
   readonly from: SshTarget;
@@ -59,7 +59,7 @@ export async function streamBetween(
         done(null, chunk);
       },
     });
-    const [sent, received] = [ended(from, sender), ended(to, receiver)];
+    const [sent, received] = [waitForExit(from, sender), waitForExit(to, receiver)];
     sender.stdin.on("error", () => undefined).end(script);
     const piped = pipeline(sender.stdout, count, receiver.stdin, { signal }).then(
       () => undefined,
@@ -67,7 +67,7 @@ export async function streamBetween(
         // The end that is left would wait for the other one for ever. Only a receiver breaks the stream off: it has failed, and says why.
         sender.kill("SIGTERM");
         if (signal?.aborted) receiver.kill("SIGTERM");
-        else lastWords = setTimeout(() => receiver.kill("SIGTERM"), LAST_WORDS_MS);
+        else lastWords = setTimeout(() => receiver.kill("SIGTERM"), STDERR_GRACE_MS);
         return error;
       },
     );
@@ -91,16 +91,16 @@ export async function streamBetween(
   }
 }
 
-/** Undefined when a program ended well; one that was ended from here is "interrupted". */
-async function ended(target: SshTarget, child: ChildProcess): Promise<SshFailure | undefined> {
-  let complaint = "";
-  child.stderr!.on("data", (chunk: Buffer) => (complaint = (complaint + chunk.toString("utf8")).slice(-MAX_COMPLAINT)));
+/** Undefined on success; "interrupted" when this process killed the program. */
+async function waitForExit(target: SshTarget, child: ChildProcess): Promise<SshFailure | undefined> {
+  let stderr = "";
+  child.stderr!.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString("utf8")).slice(-MAX_ERROR_LENGTH)));
   try {
     const [status, killed] = (await once(child, "close")) as [number | null, string | null];
     if (status === 0) return undefined;
     return killed === "SIGTERM"
       ? new SshFailure("interrupted", `${target.name} was stopped`)
-      : sshFailure(target, status, complaint);
+      : sshFailure(target, status, stderr);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     return new SshFailure(

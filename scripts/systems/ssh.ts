@@ -12,7 +12,7 @@ import { refuseExampleHost } from "./example-hosts";
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Characters that are kept of ssh's errors. */
-const MAX_COMPLAINT = 2_000;
+const MAX_ERROR_LENGTH = 2_000;
 
 export interface SshTarget {
   /** Name of the node, for messages. */
@@ -44,7 +44,7 @@ export interface ScriptRun {
   readonly variables?: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal;
   /** Sees each line of output as it comes, and may answer by a line to the script's standard input. */
-  readonly onLine?: (line: string, answer: (line: string) => void) => void;
+  readonly onLine?: (line: string, reply: (line: string) => void) => void;
 }
 
 /** Any login shell can read this. It becomes root where sudo asks no password: other users may not read much of a node. */
@@ -120,7 +120,7 @@ function run(
       ...(variables ? { env: { ...variables } } : {}),
     });
     const lines: string[] = [];
-    let complaint = "";
+    let stderr = "";
     const stop = (): void => {
       ssh.kill("SIGTERM");
       // A jump host's program may outlive ssh and hold its pipes; the caller must not wait for that.
@@ -131,13 +131,10 @@ function run(
 
     // A connection that ends takes the pipe with it; the exit status says what happened.
     ssh.stdin.on("error", () => undefined);
-    ssh.stderr.on(
-      "data",
-      (chunk: Buffer) => (complaint = (complaint + chunk.toString("utf8")).slice(0, MAX_COMPLAINT)),
-    );
+    ssh.stderr.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString("utf8")).slice(0, MAX_ERROR_LENGTH)));
     createInterface({ input: ssh.stdout }).on("line", (line) => {
       lines.push(line);
-      onLine?.(line, (answer) => void ssh.stdin.write(`${answer}\n`));
+      onLine?.(line, (reply) => void ssh.stdin.write(`${reply}\n`));
     });
     ssh.once("error", (error: NodeJS.ErrnoException) => {
       signal?.removeEventListener("abort", stop);
@@ -151,7 +148,7 @@ function run(
     ssh.once("close", (status) => {
       signal?.removeEventListener("abort", stop);
       if (status === 0) resolve(lines);
-      else reject(sshFailure(target, status, complaint));
+      else reject(sshFailure(target, status, stderr));
     });
     ssh.stdin.write(script);
     // Left open for answers; a script that needs none must not wait for it to end.
@@ -189,7 +186,7 @@ export function asRoot(command: string): string {
   return `sh -c ${quoted('if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -c "$1"; else exec sh -c "$1"; fi')} sh ${quoted(command)}`;
 }
 
-const COMPLAINTS: readonly (readonly [RegExp, SshFailureReason])[] = [
+const ERROR_PATTERNS: readonly (readonly [RegExp, SshFailureReason])[] = [
   [
     /host key verification failed|remote host identification has changed|no matching host key type|no .* host key is known/i,
     "host-key",
@@ -202,14 +199,14 @@ const COMPLAINTS: readonly (readonly [RegExp, SshFailureReason])[] = [
 ];
 
 /** @param status of the ssh program; null when a signal ended it */
-export function sshFailure(target: SshTarget, status: number | null, complaint: string): SshFailure {
+export function sshFailure(target: SshTarget, status: number | null, stderr: string): SshFailure {
   // 255 is ssh's own; anything else came from the node.
-  const reason = status === 255 ? (COMPLAINTS.find(([pattern]) => pattern.test(complaint))?.[1] ?? "other") : "other";
+  const reason = status === 255 ? (ERROR_PATTERNS.find(([pattern]) => pattern.test(stderr))?.[1] ?? "other") : "other";
   if (reason === "host-key") {
-    const shown = /SHA256:[A-Za-z0-9+/]+/.exec(complaint)?.[0] ?? "a key of another type";
+    const shown = /SHA256:[A-Za-z0-9+/]+/.exec(stderr)?.[0] ?? "a key of another type";
     return new SshFailure(reason, `${target.name} shows ${shown}, not ${fingerprint(target.hostKey)}`);
   }
-  const last = complaint.trim().split("\n").at(-1)?.trim();
+  const last = stderr.trim().split("\n").at(-1)?.trim();
   return new SshFailure(reason, last || `ssh to ${target.name} ended with status ${status}`);
 }
 

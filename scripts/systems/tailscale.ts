@@ -1,4 +1,4 @@
-/** Tailscale's API, as far as the CLI asks it. */
+/** Client for Tailscale's API. */
 import { z } from "zod";
 import {
   json,
@@ -58,31 +58,31 @@ export class TailscaleClient {
   async devices(): Promise<TailnetDevice[]> {
     return z
       .object({ devices: z.array(deviceSchema) })
-      .parse(await this.ask("devices?fields=all", "the list of devices")).devices;
+      .parse(await this.get("devices?fields=all", "the list of devices")).devices;
   }
 
   /** The tailnet's policy, as JSON. Scope policy_file:read. */
   async policy(): Promise<Readonly<Record<string, unknown>>> {
-    return z.record(z.string(), z.unknown()).parse(await this.ask("acl", "the policy"));
+    return z.record(z.string(), z.unknown()).parse(await this.get("acl", "the policy"));
   }
 
   /** What is wrong with a policy, the results of its own tests included; empty when it could be posted. Changes nothing. Scope policy_file:read. */
   async policyFaults(policy: unknown): Promise<string[]> {
-    const answer = await this.send("acl/validate", {
+    const response = await this.send("acl/validate", {
       method: "POST",
       body: JSON.stringify(policy),
       headers: { "content-type": "application/json" },
     });
-    if (answer.status === 401 || answer.status === 403)
-      throw new TailscaleDenied(answer.status, "to validate a policy");
+    if (response.status === 401 || response.status === 403)
+      throw new TailscaleDenied(response.status, "to validate a policy");
     // A policy that cannot be read is status 400, one whose tests fail is 200 with a message.
-    if (answer.status !== 200 && answer.status !== 400)
-      throw new UnexpectedResponse(answer.status, "Tailscale's policy validation");
-    if (answer.text.trim() === "") return [];
-    const { message, data } = validationSchema.parse(json(answer, "Tailscale's policy validation"));
-    if (!message && answer.status === 200) return [];
+    if (response.status !== 200 && response.status !== 400)
+      throw new UnexpectedResponse(response.status, "Tailscale's policy validation");
+    if (response.text.trim() === "") return [];
+    const { message, data } = validationSchema.parse(json(response, "Tailscale's policy validation"));
+    if (!message && response.status === 200) return [];
     return [
-      message ?? `status ${answer.status}`,
+      message ?? `status ${response.status}`,
       ...(data ?? []).flatMap(({ user, errors }) =>
         (errors ?? []).map((error) => (user ? `${user}: ${error}` : error)),
       ),
@@ -93,16 +93,16 @@ export class TailscaleClient {
   async splitDns(): Promise<Readonly<Record<string, readonly string[]>>> {
     const domains = z
       .record(z.string(), z.array(z.string()).nullable())
-      .parse(await this.ask("dns/split-dns", "the split DNS"));
+      .parse(await this.get("dns/split-dns", "the split DNS"));
     return Object.fromEntries(Object.entries(domains).map(([domain, resolvers]) => [domain, resolvers ?? []]));
   }
 
-  private async ask(path: string, what: string): Promise<unknown> {
-    const answer = await this.send(path, { headers: { accept: "application/json" } });
+  private async get(path: string, what: string): Promise<unknown> {
+    const response = await this.send(path, { headers: { accept: "application/json" } });
     // 404: Tailscale hides a tailnet from clients that may not see it.
-    if ([401, 403, 404].includes(answer.status)) throw new TailscaleDenied(answer.status, what);
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Tailscale, asked for ${what},`);
-    return json(answer, what);
+    if ([401, 403, 404].includes(response.status)) throw new TailscaleDenied(response.status, what);
+    if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
+    return json(response, what);
   }
 
   private async send(path: string, options: RequestOptions): Promise<HttpResponse> {
@@ -122,15 +122,15 @@ export class TailscaleClient {
       client_secret: this.credentials.clientSecret,
       grant_type: "client_credentials",
     });
-    const answer = await request(`${this.base}/api/v2/oauth/token`, {
+    const response = await request(`${this.base}/api/v2/oauth/token`, {
       ...this.transport,
       method: "POST",
       body: form.toString(),
       headers: { "content-type": "application/x-www-form-urlencoded" },
     });
-    if (answer.status === 400 || answer.status === 401 || answer.status === 403)
-      throw new TailscaleDenied(answer.status, "the OAuth client");
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, "Tailscale's OAuth service");
-    return `Bearer ${z.object({ access_token: z.string() }).parse(json(answer, "Tailscale's OAuth service")).access_token}`;
+    if (response.status === 400 || response.status === 401 || response.status === 403)
+      throw new TailscaleDenied(response.status, "the OAuth client");
+    if (response.status !== 200) throw new UnexpectedResponse(response.status, "Tailscale's OAuth service");
+    return `Bearer ${z.object({ access_token: z.string() }).parse(json(response, "Tailscale's OAuth service")).access_token}`;
   }
 }

@@ -1,13 +1,14 @@
-/** Vault's HTTP API (OpenBao speaks it too), as far as the CLI asks it. */
+/** Client for the HTTP API of Vault and OpenBao. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
 import {
-  json,
   estimateClockOffset,
+  json,
   request,
+  requireJson,
   UnexpectedResponse,
-  type HttpResponse,
   type ClockOffset,
+  type HttpResponse,
   type TransportOptions,
 } from "./http";
 
@@ -23,7 +24,7 @@ export interface VaultHealth {
 
 export interface VaultToken {
   readonly policies: readonly string[];
-  /** Life that is left, in seconds; undefined for one that never ends. */
+  /** Remaining TTL in seconds; undefined for a token that never expires. */
   readonly ttlSeconds: number | undefined;
 }
 
@@ -57,12 +58,12 @@ const secretSchema = z.object({
 
 /** A secret of the key-value engine, version 2. */
 export interface VaultSecret {
-  /** Texts, and numbers as texts. What else is beside them stays when the secret is written. */
+  /** String and number fields, as strings. Other fields are preserved on write. */
   readonly fields: Readonly<Record<string, string>>;
   readonly beside?: Readonly<Record<string, unknown>>;
   /** For check-and-set. */
   readonly version: number;
-  /** Its newest version was deleted: nothing can be read, and the next one goes on counting. */
+  /** The latest version is deleted: nothing can be read, and version numbers continue from it. */
   readonly deleted?: boolean;
   /** The deleted version was also destroyed, so it cannot be undeleted. */
   readonly destroyed?: boolean;
@@ -74,12 +75,14 @@ export function undeleteCommand(mount: string, path: string, secret: VaultSecret
   return `vault kv undelete -mount=${mount} -versions=${secret.version} ${path}`;
 }
 
-/** Statuses by which the health endpoint tells its states apart: active, standby, replicas, not initialized, sealed; apart from its cluster. */
+/** Statuses of the health endpoint: active, standby, replicas, isolated, uninitialized, sealed, removed. */
 const HEALTH_STATUSES = [200, 429, 472, 473, 474, 501, 503, 530];
-const APART: Readonly<Record<number, string>> = {
+const ISOLATION_REASONS: Readonly<Record<number, string>> = {
   474: "does not reach the active server",
   530: "was removed from its cluster",
 };
+
+export const vaultCurlHint = (address: string): string => `curl ${address}/v1/sys/health`;
 
 export class VaultClient {
   constructor(
@@ -91,14 +94,14 @@ export class VaultClient {
   /** State of the server that answers. Needs no token. */
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
-    const answer = await this.send("/v1/sys/health");
-    if (!HEALTH_STATUSES.includes(answer.status)) throw new UnexpectedResponse(answer.status, "Vault's health");
-    const health = healthSchema.parse(json(answer, "Vault's health"));
+    const response = await this.send("/v1/sys/health");
+    if (!HEALTH_STATUSES.includes(response.status)) throw new UnexpectedResponse(response.status, "Vault's health");
+    const health = healthSchema.parse(json(response, "Vault's health"));
     return {
       initialized: health.initialized,
       sealed: health.sealed,
       standby: health.standby,
-      apart: APART[answer.status],
+      apart: ISOLATION_REASONS[response.status],
       version: health.version.replace(/\+.*$/, ""),
       clock: estimateClockOffset(health.server_time_utc, sentAt, Date.now()),
     };
@@ -106,28 +109,28 @@ export class VaultClient {
 
   /** The token that this client has; undefined when Vault does not know it. */
   async ownToken(): Promise<VaultToken | undefined> {
-    const answer = await this.send("/v1/auth/token/lookup-self");
-    if (answer.status === 403) return undefined;
-    const { data } = tokenSchema.parse(this.read(answer, "Vault's token"));
+    const response = await this.send("/v1/auth/token/lookup-self");
+    if (response.status === 403) return undefined;
+    const { data } = tokenSchema.parse(requireJson(response, "Vault's token"));
     return { policies: data.policies, ttlSeconds: data.expire_time === null ? undefined : data.ttl };
   }
 
-  /** What the token may do, by path; undefined when it may not even ask. */
+  /** The token's capabilities by path; undefined when it may not query them. */
   async capabilities(paths: readonly string[]): Promise<Readonly<Record<string, readonly string[]>> | undefined> {
-    const answer = await this.send("/v1/sys/capabilities-self", { paths });
-    if (answer.status === 403) return undefined;
-    const { data } = capabilitiesSchema.parse(this.read(answer, "Vault's capabilities"));
+    const response = await this.send("/v1/sys/capabilities-self", { paths });
+    if (response.status === 403) return undefined;
+    const { data } = capabilitiesSchema.parse(requireJson(response, "Vault's capabilities"));
     return Object.fromEntries(paths.map((path) => [path, z.array(z.string()).catch([]).parse(data[path])]));
   }
 
   /** Secrets engines by path, without the trailing slash; undefined when the token may not list them. */
   mounts(): Promise<ReadonlyMap<string, VaultMount> | undefined> {
-    return this.mountsOf("/v1/sys/mounts", "Vault's mounts");
+    return this.listMounts("/v1/sys/mounts", "Vault's mounts");
   }
 
   /** Auth methods by path, likewise. */
   authMethods(): Promise<ReadonlyMap<string, VaultMount> | undefined> {
-    return this.mountsOf("/v1/sys/auth", "Vault's auth methods");
+    return this.listMounts("/v1/sys/auth", "Vault's auth methods");
   }
 
   /**
@@ -135,12 +138,12 @@ export class VaultClient {
    * @throws UnexpectedResponse with status 403 when the token may not read it
    */
   async readSecret(mount: string, path: string): Promise<VaultSecret | undefined> {
-    const answer = await this.send(`/v1/${mount}/data/${path}`);
+    const response = await this.send(`/v1/${mount}/data/${path}`);
     // With metadata it is one whose newest version was deleted.
-    const gone = answer.status === 404 && secretSchema.safeParse(parseJson(answer.text)).data;
-    if (gone) return { fields: {}, ...gone.data.metadata, deleted: true };
-    if (answer.status === 404) return undefined;
-    const { data } = secretSchema.parse(this.read(answer, `Vault's secret ${path}`));
+    const deleted = response.status === 404 && secretSchema.safeParse(parseJson(response.text)).data;
+    if (deleted) return { fields: {}, ...deleted.data.metadata, deleted: true };
+    if (response.status === 404) return undefined;
+    const { data } = secretSchema.parse(requireJson(response, `Vault's secret ${path}`));
     const all = Object.entries(data.data ?? {});
     const fields = all.filter(([, value]) => typeof value === "string" || typeof value === "number");
     return {
@@ -162,25 +165,20 @@ export class VaultClient {
     before: VaultSecret | undefined,
   ): Promise<void> {
     const data = { ...before?.fields, ...before?.beside, ...fields };
-    const answer = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Writing Vault's secret ${path}`);
+    const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
+    if (response.status !== 200) throw new UnexpectedResponse(response.status, `Writing Vault's secret ${path}`);
   }
 
-  private async mountsOf(path: string, what: string): Promise<ReadonlyMap<string, VaultMount> | undefined> {
-    const answer = await this.send(path);
-    if (answer.status === 403) return undefined;
-    const { data } = mountsSchema.parse(this.read(answer, what));
+  private async listMounts(path: string, what: string): Promise<ReadonlyMap<string, VaultMount> | undefined> {
+    const response = await this.send(path);
+    if (response.status === 403) return undefined;
+    const { data } = mountsSchema.parse(requireJson(response, what));
     return new Map(
       Object.entries(data).map(([mount, { type, options }]) => [
         mount.replace(/\/$/, ""),
         { type, options: options ?? {} },
       ]),
     );
-  }
-
-  private read(answer: HttpResponse, what: string): unknown {
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return json(answer, what);
   }
 
   private send(path: string, body?: unknown): Promise<HttpResponse> {

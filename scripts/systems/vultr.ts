@@ -1,12 +1,18 @@
-/** Vultr's API, as far as the CLI asks it. What it sells is public; only what one has needs a key. */
+/** Client for Vultr's API. The catalog is public; only account resources need a key. */
 import { z } from "zod";
-import { json, request, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
+import { json, request, requireJson, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
 
 export const VULTR_API = "https://api.vultr.com";
 
+export const VULTR_CURL_HINTS = {
+  regions: `curl ${VULTR_API}/v2/regions`,
+  operatingSystems: `curl ${VULTR_API}/v2/os`,
+  plans: (region: string) => `curl ${VULTR_API}/v2/regions/${region}/availability`,
+};
+
 /** Vultr's largest page. */
 const PAGE_SIZE = 500;
-/** Far above what Vultr lists: a cursor that never ends must not keep us. */
+/** Far above Vultr's page count; guards against an endless cursor. */
 const MAX_PAGES = 20;
 
 const linksSchema = z.object({ meta: z.object({ links: z.object({ next: z.string() }).optional() }).optional() });
@@ -25,9 +31,10 @@ export class VultrClient {
 
   /** Ids of the plans that can be ordered in a region now. */
   async availablePlans(region: string): Promise<string[]> {
-    const answer = await this.get(`regions/${encodeURIComponent(region)}/availability`);
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Vultr, asked for the plans of ${region},`);
-    return z.object({ available_plans: z.array(z.string()) }).parse(json(answer, "Vultr's plans")).available_plans;
+    const response = await this.get(`regions/${encodeURIComponent(region)}/availability`);
+    if (response.status !== 200)
+      throw new UnexpectedResponse(response.status, `Vultr, asked for the plans of ${region},`);
+    return z.object({ available_plans: z.array(z.string()) }).parse(json(response, "Vultr's plans")).available_plans;
   }
 
   /** Names of the operating systems, as often as Vultr lists each. */
@@ -47,11 +54,10 @@ export class VultrClient {
     const entries: T[] = [];
     let cursor = "";
     for (let page = 0; page < MAX_PAGES; page++) {
-      const answer = await this.get(
+      const response = await this.get(
         `${what}?per_page=${PAGE_SIZE}${cursor ? `&cursor=${encodeURIComponent(cursor)}` : ""}`,
       );
-      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Vultr's ${what}`);
-      const body = json(answer, `Vultr's ${what}`);
+      const body = requireJson(response, `Vultr's ${what}`);
       entries.push(...z.array(entry).parse(z.record(z.string(), z.unknown()).parse(body)[what]));
       cursor = linksSchema.parse(body).meta?.links?.next ?? "";
       if (cursor === "") break;

@@ -8,6 +8,7 @@ import { Duration } from "../../../contracts/units";
 import { NomadDataJobs, pinnedNode } from "../../../scripts/data/restore/jobs";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
+import { ALLOCATION } from "../../systems/nomad-doubles";
 
 const TOKEN = "the-token";
 const pinned = (RTarget: string) => ({
@@ -74,10 +75,11 @@ beforeEach(async () => {
 afterEach(() => new Promise((done) => server.close(done)));
 
 const allocation = (ID: string, ClientStatus: string, changes: object = {}) => ({
+  ...ALLOCATION,
   ID: ID.padEnd(36, "0"),
   ClientStatus,
   DesiredStatus: ClientStatus === "complete" ? "stop" : "run",
-  TaskStates: { postgres: { State: ClientStatus === "running" ? "running" : "dead", Failed: false } },
+  TaskStates: { postgres: { State: ClientStatus === "running" ? "running" : "dead", Failed: false, Restarts: 0 } },
   ...changes,
 });
 

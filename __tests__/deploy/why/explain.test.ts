@@ -13,8 +13,10 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import type { Environment } from "../../../environments/schema";
 import { environment } from "../../jobs/worked-example";
+import { ALLOCATION } from "../../systems/nomad-doubles";
 
 const death = (ID: string, NodeID: string, CreateIndex: number, ClientStatus: string) => ({
+  ...ALLOCATION,
   ID,
   NodeID,
   NodeName: NodeID.replace("node", "server"),
@@ -24,9 +26,12 @@ const death = (ID: string, NodeID: string, CreateIndex: number, ClientStatus: st
   CreateIndex,
   TaskStates: {
     haproxy: {
+      State: "dead",
+      Failed: true,
+      Restarts: 0,
       Events: [
-        { Type: "Received", DisplayMessage: "" },
-        { Type: "Setup Failure", DisplayMessage: 'pre-run hook "identity" failed' },
+        { Type: "Received", Time: 0, DisplayMessage: "" },
+        { Type: "Setup Failure", Time: 0, DisplayMessage: 'pre-run hook "identity" failed' },
       ],
     },
   },
@@ -87,23 +92,26 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   })),
   "/v1/deployment/allocations/d2": [
     {
+      ...ALLOCATION,
       ID: "0123456789ab",
       NodeName: "server-1",
       ClientStatus: "failed",
       DeploymentStatus: { Healthy: false },
       TaskStates: {
         api: {
+          State: "dead",
           Failed: true,
           Restarts: 3,
           Events: [
-            { Type: "Received", DisplayMessage: "Task received by client" },
-            { Type: "Terminated", DisplayMessage: "Exit Code: 1" },
-            { Type: "Not Restarting", DisplayMessage: "Exceeded allowed attempts 3" },
+            { Type: "Received", Time: 0, DisplayMessage: "Task received by client" },
+            { Type: "Terminated", Time: 0, DisplayMessage: "Exit Code: 1" },
+            { Type: "Not Restarting", Time: 0, DisplayMessage: "Exceeded allowed attempts 3" },
           ],
         },
       },
     },
     {
+      ...ALLOCATION,
       ID: "fedcba987654",
       NodeName: "server-2",
       ClientStatus: "running",

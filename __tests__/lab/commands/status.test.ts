@@ -4,7 +4,6 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { Broken } from "../../../scripts/lab/break/ledger";
-import { allocationsOf } from "../../../scripts/health/status/checks";
 import { registerStatus } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { jobStatus } from "../../../scripts/health/status/report";
@@ -12,6 +11,7 @@ import { labStatus, type LabSeen } from "../../../scripts/lab/status/report";
 import { leaseCommands } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
 import type { LeaseSeen } from "../../../scripts/worker/read-lease";
+import { parseAllocationId } from "../../../scripts/systems/consul/client";
 
 const env = loadEnvironment("lab");
 
@@ -271,13 +271,8 @@ describe("a job", () => {
 });
 
 test("failing allocations are read from the ids by which Nomad registers services", () => {
-  expect([
-    ...allocationsOf([
-      { ServiceID: `_nomad-task-${ID}-group-api-gvfx-api-alloc-http` },
-      { ServiceID: "_nomad-server-abc" },
-      { ServiceID: "" },
-    ]),
-  ]).toEqual([ID]);
+  const ids = [`_nomad-task-${ID}-group-api-gvfx-api-alloc-http`, "_nomad-server-abc", ""];
+  expect(ids.map(parseAllocationId)).toEqual([ID, undefined, undefined]);
 });
 
 describe("the command", () => {

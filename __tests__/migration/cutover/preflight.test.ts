@@ -3,8 +3,9 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { preflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/world/preflight";
 import type { LegacyWorkerSeen } from "../../../scripts/migration/cutover/world";
+import { NODE } from "../../systems/nomad-doubles";
 
-const READY = ["server-1", "server-2"].map((Name) => ({ Name, Status: "ready", SchedulingEligibility: "eligible" }));
+const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));
 let answers: Record<string, unknown>;
 let server: Server;
 let url: string;

@@ -1,5 +1,5 @@
 /**
- * The app's call that ingests from the exchange. It answers when the ingest is done, and only then: an answer that does
+ * The app's call that ingests from the exchange. It answers when the ingest is done, and only then: a response that does
  * not come says nothing, since the app goes on without its caller.
  *
  * `POST /ingestion/bingx/backfill` rather than `/bingx/market-data/backfill`: the latter counts as a scheduled run, skips
@@ -9,13 +9,14 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { request, Unreachable, type HttpResponse } from "../../systems/http";
+import { Unreachable, type HttpResponse } from "../../systems/http";
 import { parseJson } from "../../command/json";
+import { requestApp } from "../../systems/app/request";
 
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
-/** The gateway gives up after LONGEST_CALL, and its answer is worth having. */
-const ANSWER_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
-/** Nothing of the call can have reached anybody. */
+/** The gateway gives up after LONGEST_CALL, and its response is worth having. */
+const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
+/** Failures that occur before anything is sent. */
 const NOTHING_SENT = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
 
 export interface IngestCall {
@@ -36,7 +37,7 @@ export type IngestAnswer =
   | { readonly outcome: "lost"; readonly reason: string };
 
 export interface AppApi {
-  /** For sentences. */
+  /** For messages. */
   readonly address: string;
   /** @throws Error when nobody was asked: nothing was done */
   ingest(call: IngestCall, signal?: AbortSignal): Promise<IngestAnswer>;
@@ -45,24 +46,15 @@ export interface AppApi {
 const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 
 /** @param token API_TOKEN of the app; an app without one takes every call */
-export function appApi(address: string, token: string | undefined, answerTimeout = ANSWER_TIMEOUT): AppApi {
+export function appApi(address: string, token: string | undefined, answerTimeout = RESPONSE_TIMEOUT): AppApi {
   return {
     address,
     async ingest({ pair, intervals, maxBatches }, signal) {
-      const body = JSON.stringify({ pairs: [pair], intervals, max_batches: maxBatches });
+      const body = { pairs: [pair], intervals, max_batches: maxBatches };
+      const headers = { "x-actor": "gvfx" };
       try {
-        return read(
-          await request(`${address}${BACKFILL_PATH}`, {
-            method: "POST",
-            headers: {
-              "content-type": "application/json",
-              "x-actor": "gvfx",
-              ...(token ? { authorization: `Bearer ${token}` } : {}),
-            },
-            body,
-            answerTimeout,
-            signal,
-          }),
+        return parseResult(
+          await requestApp(`${address}${BACKFILL_PATH}`, { token, headers, body, answerTimeout, signal }),
         );
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
@@ -78,7 +70,7 @@ export function appApi(address: string, token: string | undefined, answerTimeout
   };
 }
 
-function read({ status, text }: HttpResponse): IngestAnswer {
+function parseResult({ status, text }: HttpResponse): IngestAnswer {
   if (status === 202 || status === 200) {
     const summaries = summarySchema.safeParse(parseJson(text));
     if (!summaries.success)
@@ -91,14 +83,13 @@ function read({ status, text }: HttpResponse): IngestAnswer {
     );
     return { outcome: "ingested", pair: summary.pair, rows };
   }
-  const said = reasonOf(text);
+  const reason = parseReason(text);
   // 408 and 429 may come from something on the way, after the call was passed on.
-  if (status >= 400 && status < 500 && status !== 408 && status !== 429)
-    return { outcome: "refused", status, reason: said };
-  return { outcome: "lost", reason: `it answered ${status}${said ? `: ${said}` : ""}` };
+  if (status >= 400 && status < 500 && status !== 408 && status !== 429) return { outcome: "refused", status, reason };
+  return { outcome: "lost", reason: `it answered ${status}${reason ? `: ${reason}` : ""}` };
 }
 
-function reasonOf(text: string): string {
+function parseReason(text: string): string {
   const body = z
     .looseObject({ error: z.string(), details: z.array(z.unknown()).optional() })
     .safeParse(parseJson(text));

@@ -1,16 +1,17 @@
-/** The app's public queries, and Convex's own of its CLI, over HTTP. They only read, so a lost answer is asked for again. */
+/** Convex queries with plain JSON values. They are read-only, so failures are retried. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, request, Unreachable, UnexpectedResponse } from "../../systems/http";
+import { request, requireJson, UnexpectedResponse, Unreachable } from "../../systems/http";
+import { callFunction } from "../../systems/convex/functions";
 
 /** A query that reads its limit of rows takes seconds; one that takes longer hangs. */
-const ANSWER_TIMEOUT = Duration.seconds(60);
+const RESPONSE_TIMEOUT = Duration.seconds(60);
 const ATTEMPTS = 3;
 /** A restart of Convex takes a few seconds. */
 const RETRY_AFTER = Duration.seconds(2);
 
-const answerSchema = z.discriminatedUnion("status", [
+const responseSchema = z.discriminatedUnion("status", [
   z.object({ status: z.literal("success"), value: z.unknown() }),
   z.object({ status: z.literal("error"), errorMessage: z.string().optional() }),
 ]);
@@ -30,26 +31,20 @@ export class QueryFailed extends Error {
 
 export interface ConvexCalls {
   readonly address: string;
-  /** @throws QueryFailed, Unreachable or UnexpectedAnswer */
+  /** @throws QueryFailed, Unreachable or UnexpectedResponse */
   query(path: string, args: object, options?: { readonly adminKey?: string }): Promise<unknown>;
   /** Milliseconds by which the clock over there is ahead of this machine's, as far as whole seconds tell; 0 when they do not. */
   clockAhead(): Promise<number>;
 }
 
 export function convexCalls(address: string, signal?: AbortSignal, retryAfter = RETRY_AFTER): ConvexCalls {
-  const ask = async (path: string, args: object, adminKey: string | undefined): Promise<unknown> => {
-    const answer = await request(`${address}/api/query`, {
-      method: "POST",
-      headers: {
-        "content-type": "application/json",
-        ...(adminKey === undefined ? {} : { authorization: `Convex ${adminKey}` }),
-      },
-      body: JSON.stringify({ path, args, format: "json" }),
-      answerTimeout: ANSWER_TIMEOUT,
+  const queryOnce = async (path: string, args: object, adminKey: string | undefined): Promise<unknown> => {
+    const response = await callFunction(address, "query", path, args, {
+      adminKey,
+      answerTimeout: RESPONSE_TIMEOUT,
       signal,
     });
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Convex's ${path}`);
-    const read = answerSchema.parse(json(answer, `Convex's ${path}`));
+    const read = responseSchema.parse(requireJson(response, `Convex's ${path}`));
     if (read.status === "error") throw new QueryFailed(path, firstLine(read.errorMessage));
     return read.value;
   };
@@ -58,9 +53,9 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
     async query(path, args, { adminKey } = {}) {
       for (let attempt = 1; ; attempt++) {
         try {
-          return await ask(path, args, adminKey);
+          return await queryOnce(path, args, adminKey);
         } catch (error) {
-          if (!passing(error) || attempt === ATTEMPTS || signal?.aborted) throw error;
+          if (!isTransient(error) || attempt === ATTEMPTS || signal?.aborted) throw error;
           await sleep(retryAfter.milliseconds, undefined, { signal });
         }
       }
@@ -75,8 +70,8 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
   };
 }
 
-/** What may be otherwise in a moment. */
-function passing(error: unknown): boolean {
+/** Whether a retry may succeed. */
+function isTransient(error: unknown): boolean {
   return (
     (error instanceof Unreachable && error.reason !== "interrupted") ||
     (error instanceof UnexpectedResponse && (error.status >= 500 || error.status === 429))

@@ -3,7 +3,7 @@ import { silentProgress, type Progress } from "../../command/progress";
 import type { Problem, Snapshot } from "../snapshot/types";
 import type { ArtifactFiles, FetchedFile } from "./artifacts";
 import { ConvexFailure } from "../../systems/convex/api";
-import type { ConvexInstance, StoredFile } from "../../systems/convex/instance";
+import { storagePath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
 import { parseExported } from "../../systems/convex/values";
 
 /** One after the other waits mostly for answers; more at once would only queue at the object store. */
@@ -77,7 +77,7 @@ export async function checkStoredFiles(
         findings.add(
           "lost",
           file.id,
-          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend does not say at which address it is" : ` (/api/storage/${internalId} answers 404)`}`,
+          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend does not say at which address it is" : ` (${storagePath(internalId)} answers 404)`}`,
         );
         continue;
       }

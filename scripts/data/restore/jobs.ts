@@ -11,6 +11,7 @@ import type { Environment } from "../../../environments/schema";
 import { workerKillTimeout } from "../../../contracts/singleton";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { APP_JOBS, type JobFacts } from "./types";
+import type { Allocation } from "../../systems/nomad/schemas";
 
 /** Those that use the restored volumes, or what is in them. */
 export const DATA_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
@@ -38,19 +39,6 @@ export function downtimeOf(env: Environment, stopped: readonly string[]): Durati
 }
 
 const POLL = Duration.seconds(1);
-
-const allocationsSchema = z.array(
-  z.object({
-    ID: z.string(),
-    ClientStatus: z.string(),
-    DesiredStatus: z.string(),
-    DeploymentStatus: z.object({ Healthy: z.boolean().nullish() }).nullish(),
-    TaskStates: z.record(z.string(), z.object({ State: z.string(), Failed: z.boolean() })).nullish(),
-  }),
-);
-type Allocation = z.infer<typeof allocationsSchema>[number];
-
-const listedSchema = z.array(z.object({ ID: z.string(), Status: z.string() })).nullable();
 
 /** Nomad, as far as a restore needs it. */
 export interface DataJobs {
@@ -115,9 +103,7 @@ export class NomadDataJobs implements DataJobs {
   }
 
   async stopBackups(within: Duration): Promise<readonly string[]> {
-    const listed =
-      listedSchema.parse(await this.api.read(`/v1/jobs?prefix=${JOBS.backup}/`, "Nomad's runs of the backup")) ?? [];
-    const running = listed.filter(({ Status }) => Status !== "dead").map(({ ID }) => ID);
+    const running = await this.api.activeRuns(JOBS.backup, "the backup");
     for (const id of running) await this.stop(id, within);
     return running;
   }
@@ -130,7 +116,7 @@ export class NomadDataJobs implements DataJobs {
         { id },
         `Nomad has no job ${id} any more: it was removed meanwhile; deploy it: ${this.gvfx} deploy ${APP_JOBS.includes(id) ? "app" : "data-plane"}`,
       );
-    const before = new Set((await this.allocations(id)).map(({ ID }) => ID));
+    const before = new Set((await this.api.allocations(id)).map(({ ID }) => ID));
     if (job.Stop) await this.operator.register(job);
     const counts = ({ ID }: Allocation): boolean => !job.Stop || !before.has(ID);
     const deploys = job.TaskGroups.some(({ Update }) => Update != null);
@@ -151,7 +137,7 @@ export class NomadDataJobs implements DataJobs {
     problem: string,
     complaint: (seen: string) => string,
   ): Promise<void> {
-    const allocations = await pollUntil(() => this.allocations(id), done, {
+    const allocations = await pollUntil(() => this.api.allocations(id), done, {
       ms: within.milliseconds,
       everyMs: POLL.milliseconds,
     });
@@ -162,12 +148,6 @@ export class NomadDataJobs implements DataJobs {
         .map(({ ID, ClientStatus }) => `allocation ${ID.slice(0, 8)}: ${ClientStatus}`)
         .join(", ") || "no allocation";
     throw new ProblemError(problem, { id, seen }, complaint(seen));
-  }
-
-  private async allocations(id: string): Promise<readonly Allocation[]> {
-    return allocationsSchema.parse(
-      (await this.api.read(`/v1/job/${id}/allocations`, `Nomad's allocations of ${id}`)) ?? [],
-    );
   }
 }
 

@@ -1,7 +1,6 @@
 /** The drills' world on the real machines. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { convexCalls } from "../../data/backfill/convex-calls";
@@ -17,6 +16,8 @@ import { NomadOperator } from "../../systems/nomad/operator";
 import { frontendAddresses, rlAddresses } from "../../health/acceptance/options";
 import type { InferenceWorld } from "./inference";
 import type { Files } from "./world";
+import { requestApp } from "../../systems/app/request";
+import { callFunction } from "../../systems/convex/functions";
 
 /** A slower answer has failed a user. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
@@ -102,18 +103,13 @@ export function drillWorld(connection: Connection, signal: AbortSignal): Inferen
 }
 
 async function answers(url: string): Promise<void> {
-  const { status } = await request(url, { answerTimeout: ANSWER_TIMEOUT, headers: { [SIDE_HEADER]: "nomad" } });
+  const { status } = await requestApp(url, { answerTimeout: ANSWER_TIMEOUT, side: "nomad" });
   if (status !== 200) throw new Error(`answered ${status}`);
 }
 
 /** @returns the answer's body */
 async function post(url: string, body: object, answerTimeout: Duration): Promise<string> {
-  const { status, text } = await request(url, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify(body),
-    answerTimeout,
-  });
+  const { status, text } = await requestApp(url, { body, answerTimeout });
   if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
   return text;
 }
@@ -145,12 +141,7 @@ const candles = () =>
 function convexFiles(address: string, signal: AbortSignal): Files {
   const calls = convexCalls(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
-    const { status, text } = await request(`${address}/api/${kind}`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ path, args, format: "json" }),
-      answerTimeout: ANSWER_TIMEOUT,
-    });
+    const { status, text } = await callFunction(address, kind, path, args, { answerTimeout: ANSWER_TIMEOUT });
     const answer =
       status === 200 ? (JSON.parse(text) as { status: string; value?: unknown; errorMessage?: string }) : undefined;
     if (answer?.status !== "success")

@@ -1,12 +1,12 @@
 /** Checks that the Gold and Crypto sections match the switch, offer the pairs of the market catalog, and load their candles. */
 import { z } from "zod";
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { json, request, type HttpResponse } from "../../systems/http";
+import { json, type HttpResponse } from "../../systems/http";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import { checkPageCatalog, findScripts } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
+import { FRONTEND_PROXY, requestApp } from "../../systems/app/request";
 
 export type SectionsExpected = "open" | "closed";
 
@@ -69,7 +69,7 @@ function candlesCheck(
     signal: AbortSignal,
   ): Promise<{ pair: string; fault?: string; empty?: boolean }> => {
     const query = new URLSearchParams({ pair, interval, limit: "1" });
-    const answer = await ask(`${url}/api/backend/bingx/market-data/candles?${query}`, undefined, signal);
+    const answer = await ask(`${url}${FRONTEND_PROXY}/bingx/market-data/candles?${query}`, undefined, signal);
     if (answer.status !== 200) return { pair, fault: `answered ${answer.status}` };
     const candles = candlesSchema.safeParse(json(answer, `the candles of ${pair}`));
     if (!candles.success) return { pair, fault: "answered in an unknown format" };
@@ -100,11 +100,7 @@ function candlesCheck(
 
 /** Always asks Nomad's side, also while traffic goes to legacy: legacy has its own pages. */
 const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
-  request(url, {
-    answerTimeout: ANSWER_TIMEOUT,
-    signal,
-    headers: { [SIDE_HEADER]: "nomad", ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) },
-  });
+  requestApp(url, { side: "nomad", token, signal, answerTimeout: ANSWER_TIMEOUT });
 
 async function every(
   urls: readonly string[],

@@ -7,12 +7,13 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { formatElapsed } from "../../command/format";
-import { json, request, type HttpResponse } from "../../systems/http";
+import { json, type HttpResponse } from "../../systems/http";
 import type { MarketData } from "../../data/backfill/market-data";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
 import type { Side } from "../../systems/sides";
 import { listed, type AcceptanceCheck } from "./result";
+import { FRONTEND_PROXY, requestApp } from "../../systems/app/request";
 
 /** Reads go to Convex, which may be busy. The gateway waits as long for ordinary calls. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
@@ -154,8 +155,8 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       title: "the frontend reaches the API",
       run: each(frontends, async (url, signal) =>
         shaped(
-          await ask(`${url}/api/backend/ops/alerts`, undefined, signal),
-          "/api/backend/ops/alerts",
+          await ask(`${url}${FRONTEND_PROXY}/ops/alerts`, undefined, signal),
+          `${FRONTEND_PROXY}/ops/alerts`,
           SHAPES.alerts,
           counted("alert"),
         ),
@@ -203,11 +204,7 @@ const counted =
 
 /** The gateway sends a read to the side that the header names, not to the side of its switch, and says which side answered. Legacy is asked directly. */
 async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
-  const answer = await request(url, {
-    answerTimeout: ANSWER_TIMEOUT,
-    signal,
-    headers: { [SIDE_HEADER]: side, ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) },
-  });
+  const answer = await requestApp(url, { side, token, signal, answerTimeout: ANSWER_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
   if (side === "nomad" && answeredBy !== side)
     throw new Error(`answered ${answer.status} by ${answeredBy ?? "the gateway itself"}, and not by ${side}`);

@@ -1,10 +1,9 @@
 /** What was told while it happened: by Prometheus' alerts, and by the guardian in its ledger. */
-import { z } from "zod";
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
-import { json, request } from "../../systems/http";
 import { NomadVariables, type VariableItems } from "../../systems/nomad/variables";
 import type { HistoryEvent } from "./events";
+import { queryRange } from "../../systems/prometheus";
 
 export interface AlertHistory {
   readonly events: readonly HistoryEvent[];
@@ -15,17 +14,6 @@ export interface AlertHistory {
 /** Prometheus gives 11,000 values of a line at most, and looks itself every 15 seconds. */
 const MOST_VALUES = 10_000;
 const LOOKS_EVERY_S = 15;
-
-const answerSchema = z.object({
-  data: z.object({
-    result: z.array(
-      z.object({
-        metric: z.record(z.string(), z.string()),
-        values: z.array(z.tuple([z.number(), z.string()])),
-      }),
-    ),
-  }),
-});
 
 export async function readAlertHistory(connection: Connection, since: number, now: number): Promise<AlertHistory> {
   const parts = await Promise.allSettled([alerts(connection, since, now), ledger(connection, since)]);
@@ -48,20 +36,10 @@ async function alerts({ env, urls }: Connection, since: number, now: number): Pr
     env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),
   );
   const step = Math.max(LOOKS_EVERY_S, Math.ceil((now - since) / 1_000 / MOST_VALUES));
-  const asked = new URLSearchParams({
-    // Outages come from the ledger, with their cause.
-    query: `ALERTS{alertstate="firing",alertname!="Outage"}`,
-    start: String(since / 1_000),
-    end: String(now / 1_000),
-    step: String(step),
-  });
-  const answer = await Promise.any(candidates.map((url) => request(`${url}/api/v1/query_range?${asked}`))).catch(
-    ({ errors }: AggregateError) => {
-      throw new Error(errors.map((error: Error) => error.message).join("; "));
-    },
-  );
-  if (answer.status !== 200) throw new Error(`Prometheus answers ${answer.status}`);
-  return answerSchema.parse(json(answer, "Prometheus")).data.result.flatMap(({ metric, values }) =>
+  // Outages come from the ledger, with their cause.
+  const query = `ALERTS{alertstate="firing",alertname!="Outage"}`;
+  const series = await queryRange(candidates, query, { start: since / 1_000, end: now / 1_000, step });
+  return series.flatMap(({ metric, values }) =>
     spans(
       values.map(([at]) => at),
       step,

@@ -9,23 +9,16 @@ import type { VaultClient } from "../../systems/vault";
 import { assessLease, type Commands } from "../../worker/assess";
 import { readLease, type SeeUnleased } from "../../worker/read-lease";
 import type { LeaseSources } from "../../worker/sources";
-import { failingAllocations, type ConsulLogin } from "./checks";
 import type { JobSeen, PlatformSeen, Seen } from "./report";
 
 /** The gateway itself waits 5 s for a server that is free. */
 const GATEWAY_ANSWERS = Duration.seconds(6);
 
-export interface ConsulServer {
-  readonly address: string;
-  readonly client: ConsulClient;
-  readonly login: ConsulLogin;
-}
-
 /** Who is asked. Each may throw: {@link MissingCredential} for want of a credential. */
 export interface PlatformSources {
   readonly nomad: () => NomadClient;
   /** Each of them may answer. */
-  readonly consul: () => readonly ConsulServer[];
+  readonly consul: () => readonly ConsulClient[];
   readonly vault: () => VaultClient;
   readonly lease: () => LeaseSources;
   /** Workers without the lease. */
@@ -97,9 +90,9 @@ async function consulSeen(servers: PlatformSources["consul"]): Promise<PlatformS
   return last;
 }
 
-async function consulState({ client, address, login }: ConsulServer): Promise<Known<PlatformSeen["consul"]>> {
+async function consulState(client: ConsulClient): Promise<Known<PlatformSeen["consul"]>> {
   const { leader } = await client.leader();
   if (!leader) return { leader, servers: [], failingAllocations: new Set() };
-  const [servers, failing] = await Promise.all([client.servers(), failingAllocations(address, login)]);
+  const [servers, failing] = await Promise.all([client.servers(), client.failingAllocations()]);
   return { leader, servers, failingAllocations: failing };
 }

@@ -1,4 +1,4 @@
-/** The services that `gvfx status` asks, through an environment's door. */
+/** The services that `gvfx status` queries. */
 import { JOBS, jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
@@ -21,11 +21,7 @@ export function platformSources(connection: Connection): PlatformSources {
     },
     consul() {
       const { addresses, token, transport } = connection.consul("anybody");
-      return addresses.map((address) => ({
-        address,
-        client: new ConsulClient(address, { ...transport, ...BOUNDS }, token),
-        login: { token, caPem: transport.ca },
-      }));
+      return addresses.map((address) => new ConsulClient(address, { ...transport, ...BOUNDS }, token));
     },
     // Vault's health needs no token.
     vault: () =>

@@ -1,19 +1,13 @@
 /** The cluster as the rotation of its management token sees it: Nomad by what foundation's state says, and the nodes by SSH. */
-import { z } from "zod";
 import { quoted } from "../../../contracts/shell";
 import { withoutCredentials } from "../../systems/credentials";
 import type { Connection } from "../../systems/connection";
-import { json, UnexpectedResponse, type HttpResponse } from "../../systems/http";
-import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
+import type { NomadEndpoint } from "../../systems/nomad/api";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { runScript } from "../../systems/ssh";
 import type { Deployer } from "../../systems/terraform/terraform";
 import type { ManagementWorld } from "./management-token";
-
-const tokensSchema = z.array(z.object({ AccessorID: z.string(), Name: z.string(), Type: z.string() }));
-const ownSchema = z.object({ AccessorID: z.string(), Type: z.string() });
-/** Nomad's own name for what a bootstrap makes (nomad/acl_endpoint.go). */
-const BOOTSTRAP_TOKEN = "Bootstrap Token";
+import { NomadAcl } from "../../systems/nomad/acl";
 
 /** @param deployer whose state names the authority of Nomad's certificates */
 export function managementWorld({ env, machine, variables }: Connection, deployer: Deployer): ManagementWorld {
@@ -23,24 +17,14 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
     token,
     transport: { ca: (await deployer.outputs("foundation"))["nomad-ca"] },
   });
-  const ask = async (path: string, method: "GET" | "POST" | "DELETE", token = ""): Promise<HttpResponse> =>
-    new NomadApi(await endpoint(token)).send(path, { method, ...(method === "POST" ? { body: {} } : {}) });
-  const read = (answer: HttpResponse, what: string): unknown => {
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return json(answer, what);
-  };
   const file = `${env.nomad.dataDir}/server/acl-bootstrap-reset`;
   const onNode = (node: string, script: string) =>
     runScript(machine(node), script, { variables: withoutCredentials(variables) });
   const appNodes = env.nodes.map(({ name }) => name);
   return {
-    async manages(token) {
-      const answer = await ask("/v1/acl/token/self", "GET", token);
-      if (answer.status === 403) return false;
-      return ownSchema.parse(read(answer, "Nomad's token")).Type === "management";
-    },
+    manages: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
-      const { status, text } = await ask("/v1/acl/bootstrap", "POST");
+      const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
       // Its answer is a token: it is not repeated, and removed with the others when the rotation is done.
       if (status === 200)
         throw new Error(
@@ -81,18 +65,6 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
             `remove it by hand, as root`,
         );
     },
-    async removeOthers(token) {
-      const { AccessorID: own } = ownSchema.parse(read(await ask("/v1/acl/token/self", "GET", token), "Nomad's token"));
-      const others = tokensSchema
-        .parse(read(await ask("/v1/acl/tokens", "GET", token), "Nomad's tokens"))
-        .filter(
-          ({ AccessorID, Name, Type }) => Type === "management" && Name === BOOTSTRAP_TOKEN && AccessorID !== own,
-        );
-      for (const { AccessorID } of others) {
-        const { status } = await ask(`/v1/acl/token/${AccessorID}`, "DELETE", token);
-        if (status !== 200) throw new UnexpectedResponse(status, `removing the management token ${AccessorID}`);
-      }
-      return others.length;
-    },
+    removeOthers: async (token) => new NomadAcl(await endpoint(token)).deleteOtherBootstrapTokens(),
   };
 }

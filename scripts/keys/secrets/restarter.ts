@@ -1,11 +1,8 @@
 /** The jobs as an operator restarts them: by Nomad's API, Consul's health checks and the worker's lease. */
 import { setTimeout as pause } from "node:timers/promises";
-import { z } from "zod";
 import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { consulServers } from "../../systems/consul/servers";
-import { json, UnexpectedResponse } from "../../systems/http";
 import { pollUntil } from "../../command/poll";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
@@ -14,8 +11,8 @@ import type { Connection } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
 import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
+import { ConsulKv } from "../../systems/consul/kv";
 
-const passingSchema = z.array(z.object({ Service: z.object({ ID: z.string() }) }));
 /** A backup of everything, and the check of its repository. */
 const RUN_WITHIN = Duration.minutes(30);
 const LOOK_EVERY = Duration.seconds(2);
@@ -24,16 +21,12 @@ const LOOK_EVERY = Duration.seconds(2);
 export function operatorRestarter(connection: Connection): Restarter {
   const nomad = new NomadOperator(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
-  const consul = consulServers(addresses, token, transport);
+  const consul = new ConsulKv(addresses, token, transport);
   const lease = leaseAccess(connection);
   const clock = { now: () => performance.now(), wait: async (ms: number) => void (await pause(ms)) };
 
-  const passing = async (service: string): Promise<readonly string[]> => {
-    const what = `Consul's health of ${service}`;
-    const answer = await consul("GET", `/v1/health/service/${service}?passing=true&consistent`);
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return passingSchema.parse(json(answer, what)).map(({ Service }) => Service.ID);
-  };
+  const passing = (service: string) =>
+    consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
   return {
     async copies(job) {
       const [copies, registered, ...services] = await Promise.all([
@@ -45,7 +38,7 @@ export function operatorRestarter(connection: Connection): Restarter {
       // Nomad registers an allocation's service under an id that holds the allocation's.
       const there = copies.map(({ id, runs }) => ({
         id,
-        well: runs && services.every((instances) => instances.some((instance) => instance.includes(id))),
+        well: runs && services.every((instances) => instances.some(({ Service }) => Service.ID.includes(id))),
       }));
       const count = SYSTEM_JOBS.includes(job)
         ? there.length

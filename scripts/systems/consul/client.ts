@@ -1,6 +1,16 @@
-/** Consul's HTTP API, as far as the CLI asks it. */
+/** Client for one Consul server: status, health checks and ACLs. */
 import { z } from "zod";
-import { json, request, UnexpectedResponse, type HttpResponse, type ClockOffset, type TransportOptions } from "../http";
+import { Duration } from "../../../contracts/units";
+import {
+  json,
+  request,
+  requireJson,
+  requireOk,
+  UnexpectedResponse,
+  type ClockOffset,
+  type HttpResponse,
+  type TransportOptions,
+} from "../http";
 
 export interface ConsulServer {
   readonly name: string;
@@ -17,6 +27,8 @@ export interface ConsulToken {
   readonly expires: Date | undefined;
 }
 
+const CHECKS_TIMEOUT = Duration.seconds(6);
+
 const healthSchema = z.object({
   Servers: z
     .array(z.object({ Name: z.string(), Address: z.string(), Version: z.string(), Healthy: z.boolean() }))
@@ -28,27 +40,36 @@ const tokenSchema = z.object({
   ExpirationTime: z.iso.datetime().optional(),
 });
 
+const checksSchema = z.array(z.object({ ServiceID: z.string() }));
+
+export const consulCurlHint = (address: string): string => `curl ${address}/v1/status/leader`;
+
+/** The allocation behind a service that Nomad registered; undefined for any other service. */
+export function parseAllocationId(serviceId: string): string | undefined {
+  return /^_nomad-task-([0-9a-f-]{36})-/.exec(serviceId)?.[1];
+}
+
 export class ConsulClient {
   /** @param token sent with every request that does not say `anonymous` */
   constructor(
-    private readonly address: string,
+    readonly address: string,
     private readonly transport: TransportOptions = {},
     private readonly token?: string,
   ) {}
 
   /** Address of the leader, empty when there is none, with the server's clock. Needs no token. */
   async leader(): Promise<{ readonly leader: string; readonly clock: ClockOffset | undefined }> {
-    const answer = this.must(await this.get("/v1/status/leader"), "Consul's leader");
-    return { leader: z.string().parse(json(answer, "Consul's leader")), clock: answer.clockOffset };
+    const response = requireOk(await this.get("/v1/status/leader"), "Consul's leader");
+    return { leader: z.string().parse(json(response, "Consul's leader")), clock: response.clockOffset };
   }
 
   /** Every datacenter that the servers know. Needs no token. */
   async datacenters(): Promise<string[]> {
     const what = "Consul's datacenters";
-    return z.array(z.string()).parse(json(this.must(await this.get("/v1/catalog/datacenters"), what), what));
+    return z.array(z.string()).parse(requireJson(await this.get("/v1/catalog/datacenters"), what));
   }
 
-  /** Whether ACLs are on: a server without them answers questions about tokens with status 401. */
+  /** Whether ACLs are enabled: without them, token requests return 401. */
   async aclsEnabled(): Promise<boolean> {
     const { status } = await this.get("/v1/acl/token/self", { anonymous: true });
     if (status === 401) return false;
@@ -66,9 +87,9 @@ export class ConsulClient {
 
   /** The token that this client has; undefined when Consul does not know it. */
   async ownToken(): Promise<ConsulToken | undefined> {
-    const answer = await this.get("/v1/acl/token/self");
-    if (answer.status === 403) return undefined;
-    const token = tokenSchema.parse(json(this.must(answer, "Consul's token"), "Consul's token"));
+    const response = await this.get("/v1/acl/token/self");
+    if (response.status === 403) return undefined;
+    const token = tokenSchema.parse(requireJson(response, "Consul's token"));
     return {
       description: token.Description ?? "",
       policies: (token.Policies ?? []).map((policy) => policy.Name),
@@ -76,26 +97,26 @@ export class ConsulClient {
     };
   }
 
-  /** Whether the token may do something, as Consul's own UI asks; undefined when this server does not answer that. */
+  /** Checks a permission as Consul's UI does; undefined when the server does not support that. */
   async may(resource: string, access: string, segment = ""): Promise<boolean | undefined> {
-    const answer = await this.post("/v1/internal/acl/authorize", [
+    const response = await this.send("POST", "/v1/internal/acl/authorize", [
       { Resource: resource, Access: access, Segment: segment },
     ]);
-    if (answer.status !== 200) return undefined;
+    if (response.status !== 200) return undefined;
     return z
       .array(z.object({ Allow: z.boolean() }))
       .length(1)
-      .parse(json(answer, "Consul's authorizer"))[0].Allow;
+      .parse(json(response, "Consul's authorizer"))[0].Allow;
   }
 
   /** Every server and its health; undefined when the token lacks `operator:read`. */
   async servers(): Promise<ConsulServer[] | undefined> {
-    const answer = await this.get("/v1/operator/autopilot/health");
-    if (answer.status === 403) return undefined;
+    const response = await this.get("/v1/operator/autopilot/health");
+    if (response.status === 403) return undefined;
     // 429: at least one server is not healthy; the body is the same.
-    if (answer.status !== 200 && answer.status !== 429)
-      throw new UnexpectedResponse(answer.status, "Consul's autopilot");
-    return (healthSchema.parse(json(answer, "Consul's autopilot")).Servers ?? []).map((s) => ({
+    if (response.status !== 200 && response.status !== 429)
+      throw new UnexpectedResponse(response.status, "Consul's autopilot");
+    return (healthSchema.parse(json(response, "Consul's autopilot")).Servers ?? []).map((s) => ({
       name: s.Name,
       address: s.Address.replace(/:\d+$/, ""),
       version: s.Version.replace(/\+.*$/, ""),
@@ -103,22 +124,39 @@ export class ConsulClient {
     }));
   }
 
-  private must(answer: HttpResponse, what: string): HttpResponse {
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return answer;
+  /** IDs of the allocations with a critical or warning health check. */
+  async failingAllocations(): Promise<ReadonlySet<string>> {
+    const responses = await Promise.all(
+      ["critical", "warning"].map((state) => this.get(`/v1/health/state/${state}`, { answerTimeout: CHECKS_TIMEOUT })),
+    );
+    const checks = responses.flatMap((response) => checksSchema.parse(requireJson(response, "Consul's health checks")));
+    return new Set(checks.flatMap(({ ServiceID }) => parseAllocationId(ServiceID) ?? []));
   }
 
-  private get(path: string, { anonymous = false }: { readonly anonymous?: boolean } = {}): Promise<HttpResponse> {
+  /** @returns the new token's secret ID */
+  async createToken(description: string, policy: string): Promise<string> {
+    const response = await this.send("PUT", "/v1/acl/token", {
+      Description: description,
+      Policies: [{ Name: policy }],
+    });
+    return z.object({ SecretID: z.string().min(1) }).parse(requireJson(response, "Consul's new token")).SecretID;
+  }
+
+  private get(
+    path: string,
+    { anonymous = false, answerTimeout = this.transport.answerTimeout } = {},
+  ): Promise<HttpResponse> {
     return request(this.address.replace(/\/$/, "") + path, {
       ...this.transport,
+      answerTimeout,
       headers: this.token && !anonymous ? { "x-consul-token": this.token } : {},
     });
   }
 
-  private post(path: string, body: unknown): Promise<HttpResponse> {
+  private send(method: "POST" | "PUT", path: string, body: unknown): Promise<HttpResponse> {
     return request(this.address.replace(/\/$/, "") + path, {
       ...this.transport,
-      method: "POST",
+      method,
       body: JSON.stringify(body),
       headers: { "content-type": "application/json", ...(this.token ? { "x-consul-token": this.token } : {}) },
     });

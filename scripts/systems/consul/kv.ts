@@ -1,7 +1,7 @@
-/** Single keys of Consul, read consistently and written by check-and-set. */
+/** Consul's keys, sessions and catalog through any of several servers, with consistent reads and check-and-set writes. */
 import { z } from "zod";
-import { consulServers, type ConsulRequest } from "./servers";
-import { json, UnexpectedResponse, type HttpResponse, type TransportOptions } from "../http";
+import { Duration } from "../../../contracts/units";
+import { requestAny, requireJson, requireOk, type HttpResponse, type TransportOptions } from "../http";
 
 export interface ConsulEntry {
   readonly value: string;
@@ -9,56 +9,95 @@ export interface ConsulEntry {
   readonly index: number;
 }
 
-const entriesSchema = z.array(z.object({ Value: z.string().nullable(), ModifyIndex: z.number() }));
+/** An election takes a few seconds, and a request to a server without leader is held for up to 7 s (Consul's rpc_hold_timeout). */
+const RESPONSE_TIMEOUT = Duration.seconds(10);
+/** Short, so that an unreachable server fails over quickly. */
+const CONNECT_TIMEOUT = Duration.seconds(3);
+
+/** The token may not read the keys. Consul omits them instead of returning an error. */
+export class KeysHidden extends Error {}
+
+const valueSchema = z
+  .string()
+  .transform((base64) => Buffer.from(base64, "base64").toString("utf8").trim())
+  .nullable();
+const entriesSchema = z.array(z.object({ Value: valueSchema, ModifyIndex: z.number() }));
+const entrySchema = z.object({
+  KV: z.object({
+    Value: valueSchema,
+    Session: z.string().optional(),
+    CreateIndex: z.number(),
+    ModifyIndex: z.number(),
+  }),
+});
+const readSchema = z.object({ Results: z.array(entrySchema).nullable() });
+const sessionSchema = z.array(z.object({ Name: z.string(), Node: z.string(), TTL: z.string(), LockDelay: z.number() }));
+const healthSchema = z.array(
+  z.object({
+    Node: z.object({ Node: z.string(), Address: z.string() }),
+    Service: z.object({ ID: z.string(), Address: z.string(), Port: z.number().default(0) }),
+    Checks: z.array(z.object({ Status: z.string() })),
+  }),
+);
 
 export class ConsulKv {
-  private readonly ask: ConsulRequest;
-
-  /** @param addresses of several servers, or one */
-  constructor(addresses: readonly string[], token: string, transport: TransportOptions = {}) {
-    this.ask = consulServers(addresses, token, transport);
-  }
+  /** @param addresses of one or more servers; each request goes to the first that responds */
+  constructor(
+    private readonly addresses: readonly string[],
+    private readonly token: string,
+    private readonly transport: TransportOptions = {},
+  ) {}
 
   /** Undefined when there is no such key. @throws Error when the token may not read it, which Consul may answer like an absent key */
   async read(key: string): Promise<ConsulEntry | undefined> {
-    const answer = await this.ask("GET", `/v1/kv/${key}?consistent`);
-    const hidden =
-      answer.status === 403 ||
-      (answer.status === 404 && answer.headers["x-consul-results-filtered-by-acls"] === "true");
-    if (hidden)
-      throw new Error(
-        `the token may not read Consul's key ${key}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
-      );
-    if (answer.status === 404) return undefined;
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's key ${key}`);
-    const [found] = entriesSchema.parse(json(answer, `Consul's key ${key}`));
-    return (
-      found && {
-        value: Buffer.from(found.Value ?? "", "base64")
-          .toString("utf8")
-          .trim(),
-        index: found.ModifyIndex,
-      }
-    );
+    const response = await this.send("GET", `/v1/kv/${key}?consistent`);
+    if (response.status === 403 || (response.status === 404 && isFiltered(response)))
+      throw accessDenied(`read Consul's key ${key}`);
+    if (response.status === 404) return undefined;
+    const [found] = entriesSchema.parse(requireJson(response, `Consul's key ${key}`));
+    return found && { value: found.Value ?? "", index: found.ModifyIndex };
   }
 
-  /** Check-and-set. @param seen undefined: only where there is no such key. @returns false when it was changed since */
-  async write(key: string, value: string, seen: ConsulEntry | undefined): Promise<boolean> {
-    return this.changed(key, await this.ask("PUT", `/v1/kv/${key}?cas=${seen?.index ?? 0}`, value));
+  /** Reads keys in one transaction. A missing key has index 0. @throws KeysHidden */
+  async readAll(...keys: readonly string[]): Promise<z.output<typeof entrySchema>["KV"][]> {
+    const what = `Consul's ${keys.length === 1 ? "key" : "keys"} ${keys.join(" and ")}`;
+    // With "get", a missing key would fail the whole transaction.
+    const reads = JSON.stringify(keys.map((Key) => ({ KV: { Verb: "get-or-empty", Key } })));
+    const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads), what));
+    if (Results?.length !== keys.length) throw new KeysHidden(`the token may not read ${what}`);
+    return Results.map(({ KV }) => KV);
   }
 
-  private changed(key: string, answer: HttpResponse): boolean {
-    if (answer.status === 403)
-      throw new Error(
-        `the token may not write Consul's key ${key}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
-      );
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's key ${key}`);
-    return answer.text.trim() === "true";
+  /** Writes keys below a prefix in one transaction; undefined deletes a key. */
+  async writeAll(prefix: string, values: Readonly<Record<string, string | undefined>>): Promise<void> {
+    const operations = Object.entries(values).map(([name, value]) => {
+      const Key = `${prefix}/${name}`;
+      if (value === undefined) return { KV: { Verb: "delete", Key } };
+      return { KV: { Verb: "set", Key, Value: Buffer.from(value).toString("base64") } };
+    });
+    const response = await this.send("PUT", "/v1/txn", JSON.stringify(operations));
+    if (response.status === 403) throw accessDenied(`write Consul's keys below ${prefix}`);
+    requireOk(response, `Consul's transaction on ${operations[0].KV.Key}`);
+  }
+
+  /** Like {@link write}, for callers that explain status 403 themselves. @throws UnexpectedResponse */
+  async compareAndSet(key: string, value: string, index: number): Promise<boolean> {
+    return wasApplied(key, await this.send("PUT", `/v1/kv/${key}?cas=${index}`, value));
+  }
+
+  /** Check-and-set. @param previous undefined: only where there is no such key. @returns false when it was changed since */
+  async write(key: string, value: string, previous: ConsulEntry | undefined): Promise<boolean> {
+    return this.checkWrite(key, await this.send("PUT", `/v1/kv/${key}?cas=${previous?.index ?? 0}`, value));
+  }
+
+  private checkWrite(key: string, response: HttpResponse): boolean {
+    if (response.status === 403) throw accessDenied(`write Consul's key ${key}`);
+    return wasApplied(key, response);
   }
 
   /** Check-and-set. @returns false when it was changed since */
-  async remove(key: string, seen: ConsulEntry): Promise<boolean> {
-    return this.changed(key, await this.ask("DELETE", `/v1/kv/${key}?cas=${seen.index}`));
+  async remove(key: string, previous: ConsulEntry): Promise<boolean> {
+    return this.checkWrite(key, await this.send("DELETE", `/v1/kv/${key}?cas=${previous.index}`));
   }
 
   /**
@@ -66,11 +105,11 @@ export class ConsulKv {
    * @throws Error when another client writes the key at the same moment: the operators must decide which value counts
    */
   async set(key: string, value: string): Promise<void> {
-    const seen = await this.read(key);
-    if (seen?.value === value) return;
+    const previous = await this.read(key);
+    if (previous?.value === value) return;
     let failure: unknown;
     try {
-      if (await this.write(key, value, seen)) return;
+      if (await this.write(key, value, previous)) return;
     } catch (error) {
       // The write may have succeeded all the same: the key shows it.
       failure = error;
@@ -82,4 +121,41 @@ export class ConsulKv {
       `another client set Consul's key ${key} to ${found?.value ?? "nothing"} while this command set it to ${value}; find out who did, and run the same command again`,
     );
   }
+
+  /** @param what names the session in errors. @returns "hidden" when the token may not read it */
+  async session(id: string, what: string): Promise<z.output<typeof sessionSchema>[number] | "gone" | "hidden"> {
+    const response = await this.send("GET", `/v1/session/info/${encodeURIComponent(id)}?consistent`);
+    if (response.status === 403) return "hidden";
+    const [session] = sessionSchema.parse(requireJson(response, what) ?? []);
+    return session ?? (isFiltered(response) ? "hidden" : "gone");
+  }
+
+  /** @param what names the list in errors */
+  async serviceInstances(name: string, what: string, { passing = false } = {}): Promise<z.output<typeof healthSchema>> {
+    const response = await this.send("GET", `/v1/health/service/${name}?${passing ? "passing=true&" : ""}consistent`);
+    return healthSchema.parse(requireJson(response, what));
+  }
+
+  private send(method: "GET" | "PUT" | "DELETE", path: string, body?: string): Promise<HttpResponse> {
+    return requestAny("Consul", this.addresses, path, {
+      connectTimeout: CONNECT_TIMEOUT,
+      answerTimeout: RESPONSE_TIMEOUT,
+      ...this.transport,
+      method,
+      headers: { "x-consul-token": this.token },
+      body,
+      // Another server may still reach the leader. Writes are retried too: a check-and-set cannot apply twice.
+      skip: ({ status }) => status >= 500,
+    });
+  }
 }
+
+const isFiltered = ({ headers }: HttpResponse): boolean => headers["x-consul-results-filtered-by-acls"] === "true";
+
+const wasApplied = (key: string, response: HttpResponse): boolean =>
+  requireOk(response, `Consul's key ${key}`).text.trim() === "true";
+
+const accessDenied = (action: string): Error =>
+  new Error(
+    `the token may not ${action}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
+  );

@@ -19,7 +19,7 @@ export interface ConvexAccess {
   /** Base address as this machine reaches it, without a slash at its end. */
   readonly address: string;
   /**
-   * The admin key: asked for once, then kept in memory. It reads and replaces everything; never print it.
+   * The admin key, cached after the first read. It can read and replace all data; never print it.
    * @throws Error that says which variable, secret or command is missing
    */
   adminKey(): Promise<string>;
@@ -31,16 +31,16 @@ export interface ConvexAccess {
 
 /** @throws Error when the lab is not up, or does not publish Convex's port */
 export function convexAccess(connection: Connection, side: Side): ConvexAccess {
-  const asked = once(
-    side === "legacy" ? () => legacyKey(connection) : async () => (await adminKeyStore(connection).read()).key,
+  const cached = memoize(
+    side === "legacy" ? () => readLegacyKey(connection) : async () => (await adminKeyStore(connection).read()).key,
   );
   return {
     side,
     address: convexAddress(connection, side),
-    adminKey: asked,
+    adminKey: cached,
     log: side === "nomad" ? `its log (${commandHints(connection.env).log(JOBS.convex)})` : "its log on the legacy host",
     instanceName: async () =>
-      side === "nomad" ? connection.env.dataPlane.convexInstance : instanceOfAdminKey(await asked())!,
+      side === "nomad" ? connection.env.dataPlane.convexInstance : instanceOfAdminKey(await cached())!,
   };
 }
 
@@ -49,7 +49,7 @@ export function convexAddress({ env, urls }: Connection, side: Side): string {
   const { dataPlane, legacy, nodes, ports } = env;
   const node = nodes.find(({ name }) => name === dataPlane.node)!;
   const url = new URL(legacy.convexUrl);
-  const place =
+  const service =
     side === "legacy"
       ? {
           name: LEGACY,
@@ -58,22 +58,22 @@ export function convexAddress({ env, urls }: Connection, side: Side): string {
           url: legacy.convexUrl.replace(/\/+$/, ""),
         }
       : { name: node.name, address: node.tailnetAddress, port: ports.convex };
-  return urls("its Convex", [place])[0];
+  return urls("its Convex", [service])[0];
 }
 
-/** Keeps a first answer, and asks again after a failure. */
-function once(ask: () => Promise<string>): () => Promise<string> {
-  let asked: Promise<string> | undefined;
+/** Caches the first success; a failure is retried on the next call. */
+function memoize(load: () => Promise<string>): () => Promise<string> {
+  let cached: Promise<string> | undefined;
   return () => {
-    asked ??= ask().catch((error: unknown) => {
-      asked = undefined;
+    cached ??= load().catch((error: unknown) => {
+      cached = undefined;
       throw error;
     });
-    return asked;
+    return cached;
   };
 }
 
-async function legacyKey({ env, variables, machine }: Connection): Promise<string> {
+async function readLegacyKey({ env, variables, machine }: Connection): Promise<string> {
   const given = variables[LEGACY_KEY_VARIABLE]?.trim();
   if (given) {
     if (instanceOfAdminKey(given) === undefined)

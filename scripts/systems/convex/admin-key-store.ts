@@ -28,8 +28,8 @@ export function adminKeyStore({ env, vault: open }: Connection): AdminKeyStore {
     path: `${kvMount}/${KEY_PATH}`,
     async read() {
       const [secretText, storedKey] = await Promise.all([
-        field(vault, kvMount, SECRET_PATH, "INSTANCE_SECRET"),
-        field(vault, kvMount, KEY_PATH, KEY_FIELD),
+        readField(vault, kvMount, SECRET_PATH, "INSTANCE_SECRET"),
+        readField(vault, kvMount, KEY_PATH, KEY_FIELD),
       ]);
       if (secretText === DENIED || secretText === undefined) {
         // A token that may read only the key uses it unchecked.
@@ -71,7 +71,7 @@ export function adminKeyStore({ env, vault: open }: Connection): AdminKeyStore {
 
 const DENIED = Symbol("denied");
 
-async function field(
+async function readField(
   vault: VaultClient,
   mount: string,
   path: string,

@@ -12,7 +12,7 @@ const NONCE_LENGTH = 12;
 const SECRET_LENGTH = 32;
 const TAG_LENGTH = 16;
 
-/** What a key says of itself, once it was opened by the secret that made it. */
+/** The contents of a decrypted admin key. */
 export interface AdminKeyIdentity {
   readonly instance: string;
   /** When it was made. */
@@ -66,7 +66,7 @@ export function computeAdminKey(
   return `${instance}|${Buffer.concat([VERSION, nonce, gcmsiv(sealingKey(secret), nonce, VERSION).encrypt(plaintext)]).toString("hex")}`;
 }
 
-/** Opens a key; undefined when it was not made of this secret, or is none. */
+/** Decrypts a key; undefined when it is malformed or belongs to another secret. */
 export function openAdminKey(key: string, secret: Buffer): AdminKeyIdentity | undefined {
   const { instance, hex } = split(key) ?? {};
   if (instance === undefined || hex === undefined) return undefined;
@@ -79,12 +79,12 @@ export function openAdminKey(key: string, secret: Buffer): AdminKeyIdentity | un
     return undefined;
   }
   // A key without it is none; the release made such keys, which no backend accepts.
-  const issued = fieldsOf(plaintext).get(2);
+  const issued = parseVarintFields(plaintext).get(2);
   return issued ? { instance, issued: new Date(Number(issued) * 1_000) } : undefined;
 }
 
 /** The numbers of a protobuf message by their field; other fields are left out. */
-function fieldsOf(message: Uint8Array): ReadonlyMap<number, bigint> {
+function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
   const fields = new Map<number, bigint>();
   let at = 0;
   const varintAt = (): bigint => {

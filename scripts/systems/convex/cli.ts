@@ -11,7 +11,7 @@ import type { ConvexAccess } from "./access";
 export const CLI_VERSION = "1.48.0";
 const PACKAGE = "node_modules/convex";
 /** What the CLI may know of this machine: no credential, no CONVEX_DEPLOYMENT (which crashes it), no hint that a program runs it. */
-const PASSED_ON = [
+const INHERITED_VARIABLES = [
   "PATH",
   "TMPDIR",
   "LANG",
@@ -27,7 +27,7 @@ const PASSED_ON = [
 /** Enough of what it prints to say why it failed. */
 const KEPT_LINES = 20;
 /** After SIGTERM it gets this long, ms: it has nothing to tidy up. */
-const STOP_PATIENCE_MS = 5_000;
+const KILL_TIMEOUT_MS = 5_000;
 
 export interface CliDependencies {
   readonly variables: Variables;
@@ -169,7 +169,7 @@ async function runCli(
 ): Promise<string> {
   const key = await access.adminKey();
   const kept = Object.fromEntries(
-    PASSED_ON.flatMap((name) => (variables[name] === undefined ? [] : [[name, variables[name]]])),
+    INHERITED_VARIABLES.flatMap((name) => (variables[name] === undefined ? [] : [[name, variables[name]]])),
   );
   const command = `convex ${args[0]}${args[0] === "env" ? ` ${args[1]}` : ""}`;
   return new Promise((done, fail) => {
@@ -191,19 +191,19 @@ async function runCli(
     const stop = (): void => {
       interrupted = true;
       child.kill("SIGTERM");
-      forced = setTimeout(() => child.kill("SIGKILL"), STOP_PATIENCE_MS);
+      forced = setTimeout(() => child.kill("SIGKILL"), KILL_TIMEOUT_MS);
     };
     signal?.addEventListener("abort", stop, { once: true });
     let output = "";
-    const said: string[] = [];
+    const recentLines: string[] = [];
     const relay = (line: string): void => {
-      const shown = line.replaceAll(key, "<admin key>").trim();
-      if (shown === "" || shown === said.at(-1) || NOISE.test(shown)) return;
-      said.push(shown);
-      if (said.length > KEPT_LINES) said.shift();
-      onLine(shown);
+      const redacted = line.replaceAll(key, "<admin key>").trim();
+      if (redacted === "" || redacted === recentLines.at(-1) || NOISE.test(redacted)) return;
+      recentLines.push(redacted);
+      if (recentLines.length > KEPT_LINES) recentLines.shift();
+      onLine(redacted);
     };
-    // Standard output is the answer, which may be a secret: of it only the caller sees anything.
+    // Standard output is the response, which may be a secret: of it only the caller sees anything.
     child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
     eachLine(child.stderr, relay);
     child.stdin.on("error", () => undefined);
@@ -218,12 +218,12 @@ async function runCli(
     });
     child.once("close", (status, killedBy) => {
       settle();
-      if (interrupted) return fail(new CliFailure(`${command} was interrupted`, said));
+      if (interrupted) return fail(new CliFailure(`${command} was interrupted`, recentLines));
       if (status === 0) return done(output);
       fail(
         new CliFailure(
-          `${command} at ${access.side} (${access.address}) ended ${killedBy ? `by ${killedBy}` : `with status ${status}`}: ${said.slice(-5).join(" | ") || "it said nothing"}`,
-          said,
+          `${command} at ${access.side} (${access.address}) ended ${killedBy ? `by ${killedBy}` : `with status ${status}`}: ${recentLines.slice(-5).join(" | ") || "it said nothing"}`,
+          recentLines,
         ),
       );
     });
@@ -235,15 +235,15 @@ const NOISE = /^at \S|^throw err|^[{}^]+$|^\[Symbol|^Node\.js v|dashboard\.conve
 const ANSI = /\u001b\[[0-9;?]*[A-Za-z]/g;
 
 /** Lines without a terminal's colours; a spinner's carriage return ends a line too. */
-function eachLine(stream: NodeJS.ReadableStream, take: (line: string) => void): void {
+function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void): void {
   let rest = "";
   stream.setEncoding("utf8");
   stream.on("data", (text: string) => {
     const lines = (rest + text).split(/\r?\n|\r/);
     rest = lines.pop()!;
-    for (const line of lines) take(line.replace(ANSI, ""));
+    for (const line of lines) onLine(line.replace(ANSI, ""));
   });
   stream.on("end", () => {
-    if (rest !== "") take(rest.replace(ANSI, ""));
+    if (rest !== "") onLine(rest.replace(ANSI, ""));
   });
 }

@@ -7,10 +7,10 @@ import { ConvexFailure } from "./api";
 import type { ConvexInstance, ImportStatus } from "./instance";
 import { UploadRecords, uploadSnapshot, type SnapshotFile, type UploadOptions } from "./upload";
 
-/** An operator watches a line. */
-const LOOK_EVERY = Duration.ms(500);
-/** The backend changes its own line with every batch. */
-const SAY_EVERY_MS = 5_000;
+/** Short, because an operator watches the progress. */
+const POLL_INTERVAL = Duration.ms(500);
+/** The backend updates its progress message with every batch. */
+const LOG_INTERVAL_MS = 5_000;
 
 export interface TargetContents {
   /** Tables with documents, by name. */
@@ -80,7 +80,7 @@ export async function importSnapshot(
   }
   if (known !== undefined && earlier?.state !== "uploaded" && earlier?.state !== "waiting_for_confirmation")
     await records.remove(name, snapshot);
-  await noOther(instance, known);
+  await requireNoOtherImport(instance, known);
   options.mayReplace?.(await targetContents(instance));
   const { importId, resumedParts } =
     earlier && (await records.read(name, instance.access.address, snapshot))
@@ -99,7 +99,7 @@ export async function importByCli(
   path: string,
   { mayReplace, progress = silentProgress }: Pick<ImportOptions, "mayReplace" | "progress">,
 ): Promise<void> {
-  await noOther(instance, undefined);
+  await requireNoOtherImport(instance, undefined);
   mayReplace?.(await targetContents(instance));
   const step = progress.step(`import at ${instance.access.side} by the convex CLI`);
   try {
@@ -112,7 +112,7 @@ export async function importByCli(
 }
 
 /** Two imports at once would each replace what the other wrote. */
-async function noOther(instance: ConvexInstance, own: string | undefined): Promise<void> {
+async function requireNoOtherImport(instance: ConvexInstance, own: string | undefined): Promise<void> {
   const other = (await instance.imports()).find(({ id, state }) => state === "in_progress" && id !== own);
   if (other)
     throw new ConvexFailure(
@@ -126,17 +126,17 @@ async function follow(
   importId: string,
   snapshot: SnapshotFile,
   records: UploadRecords,
-  { progress = silentProgress, say, signal, lookEvery = LOOK_EVERY }: ImportOptions,
+  { progress = silentProgress, say, signal, lookEvery = POLL_INTERVAL }: ImportOptions,
 ): Promise<Pick<ImportResult, "importId" | "written">> {
   const { side } = instance.access;
   const name = await instance.access.instanceName();
   const step = progress.step(`import at ${side}`);
-  let said: string | undefined;
-  let passedAt = 0;
-  const repeat = (message: string, passing: boolean): void => {
-    if (message === said || (passing && Date.now() - passedAt < SAY_EVERY_MS)) return;
-    said = message;
-    if (passing) passedAt = Date.now();
+  let lastMessage: string | undefined;
+  let loggedAt = 0;
+  const report = (message: string, throttled: boolean): void => {
+    if (message === lastMessage || (throttled && Date.now() - loggedAt < LOG_INTERVAL_MS)) return;
+    lastMessage = message;
+    if (throttled) loggedAt = Date.now();
     say?.(message);
   };
   try {
@@ -147,7 +147,7 @@ async function follow(
           `Convex of ${side} does not know import ${importId} any more; see which tables it has (gvfx data validate --against ${side} FILE), and import again`,
         );
       if (status.message !== undefined && status.state !== "failed")
-        repeat(status.message, status.state === "in_progress");
+        report(status.message, status.state === "in_progress");
       if (status.state === "completed") {
         await records.remove(name, snapshot);
         step.done(`${(status.written ?? 0).toLocaleString("en-US")} documents`);
@@ -170,7 +170,7 @@ async function follow(
   }
 }
 
-/** The backend may have taken a confirmation whose answer was lost: the import's state shows that. */
+/** The backend may have taken a confirmation whose response was lost: the import's state shows that. */
 async function confirm(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
   try {
     await instance.admin("/api/perform_import", { importId: id });

@@ -1,24 +1,23 @@
-/** A running Convex, as the CLI and the app ask it: tables, counts, documents, imports, stored files. */
+/** Reads a running Convex: tables, counts, documents, imports and stored files. */
 import { createHash } from "node:crypto";
 import type { Value } from "convex/values";
 import { Duration } from "../../../contracts/units";
 import { request } from "../http";
-import type { ConvexAccess } from "./access";
-import { ConvexApi, ConvexFailure, isTooLarge, type ApiOptions, type FunctionKind } from "./api";
+import { ConvexApi, ConvexFailure, isTooLarge } from "./api";
 import type { Fields } from "./values";
 
 /** A backend that has just begun counts its tables first: a minute for millions of rows. */
-const SUMMARIES_PATIENCE = Duration.minutes(3);
-/** What the backend reads for one page at most is 5 MB; a page of large rows is asked for again, smaller. */
+const SUMMARIES_TIMEOUT = Duration.minutes(3);
+/** The backend reads at most 5 MB per page; an oversized page is retried with fewer rows. */
 const PAGE_ROWS = 1_000;
 /** For the next piece of a stored file, which the backend fetches from its object store. */
-const PIECE_TIMEOUT = Duration.minutes(1);
+const CHUNK_TIMEOUT = Duration.minutes(1);
 
-/** What `_system/cli/queryImport` tells of an import. */
+/** An import, as `_system/cli/queryImport` reports it. */
 export interface ImportStatus {
   readonly id: string;
   readonly state: "uploaded" | "waiting_for_confirmation" | "in_progress" | "completed" | "failed";
-  /** What the backend says of it: what it would change, how far it is, or why it failed. */
+  /** The backend's message: the pending change, the progress, or the error. */
   readonly message: string | undefined;
   /** Documents that it wrote, once it is completed. */
   readonly written: number | undefined;
@@ -36,34 +35,23 @@ export interface StoredFile {
   readonly internalId: string | undefined;
 }
 
-export interface InstanceOptions extends ApiOptions {
-  /** How long counts are waited for after a boot. @default 3 min */
-  readonly summariesPatience?: Duration;
-}
+export const storagePath = (internalId: string): string => `/api/storage/${internalId}`;
 
-export class ConvexInstance {
-  private readonly api: ConvexApi;
-  constructor(
-    readonly access: ConvexAccess,
-    private readonly options: InstanceOptions = {},
-  ) {
-    this.api = new ConvexApi(access, options);
-  }
-
-  /** What GET /version says. @throws Unreachable when nobody answers */
+export class ConvexInstance extends ConvexApi {
+  /** The backend's version. @throws Unreachable */
   async version(): Promise<string> {
-    const answer = await request(`${this.access.address}/version`, { signal: this.options.signal });
-    if (answer.status !== 200)
+    const response = await request(`${this.access.address}/version`, { signal: this.options.signal });
+    if (response.status !== 200)
       throw new ConvexFailure(
         "refused",
-        `Convex of ${this.access.side} at ${this.access.address} answered with status ${answer.status} to /version: something else may listen there`,
+        `Convex of ${this.access.side} at ${this.access.address} answered with status ${response.status} to /version: something else may listen there`,
       );
-    return answer.text.trim();
+    return response.text.trim();
   }
 
   /** Names of the tables, sorted, without the system's own. A table of the schema is there before its first row. */
   async tables(): Promise<string[]> {
-    const { page } = (await this.api.system("_system/cli/tables:default", {
+    const { page } = (await this.system("_system/cli/tables:default", {
       paginationOpts: { cursor: null, numItems: 10_000 },
     })) as unknown as { page: readonly { readonly name: string }[] };
     return page.map(({ name }) => name).sort();
@@ -71,20 +59,20 @@ export class ConvexInstance {
 
   /** Documents in a table. Waits while the backend has not counted its tables yet. */
   async count(table: string): Promise<number> {
-    const deadline = Date.now() + (this.options.summariesPatience ?? SUMMARIES_PATIENCE).milliseconds;
+    const deadline = Date.now() + (this.options.summariesPatience ?? SUMMARIES_TIMEOUT).milliseconds;
     for (;;) {
       try {
-        return Number(await this.api.system("_system/cli/tableSize:default", { tableName: table }));
+        return Number(await this.system("_system/cli/tableSize:default", { tableName: table }));
       } catch (error) {
         if (!/TableSummariesUnavailable|table summaries/i.test((error as Error).message)) throw error;
         if (Date.now() >= deadline)
           throw new ConvexFailure(
             "unavailable",
             `Convex of ${this.access.side} has not counted its tables after ` +
-              `${this.options.summariesPatience ?? SUMMARIES_PATIENCE} (TableSummariesUnavailable): ` +
+              `${this.options.summariesPatience ?? SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
               `it does so after each start; see ${this.access.log ?? "its log"}, and try again`,
           );
-        await this.api.pause();
+        await this.pause();
       }
     }
   }
@@ -105,22 +93,22 @@ export class ConvexInstance {
     let cursor: string | null = null;
     let numItems = pageRows;
     for (;;) {
-      let answer: { readonly page: readonly Fields[]; readonly isDone: boolean; readonly continueCursor: string };
+      let response: { readonly page: readonly Fields[]; readonly isDone: boolean; readonly continueCursor: string };
       try {
-        answer = (await this.api.system("_system/cli/tableData:default", {
+        response = (await this.system("_system/cli/tableData:default", {
           table,
           order,
           paginationOpts: { cursor, numItems },
-        })) as unknown as typeof answer;
+        })) as unknown as typeof response;
       } catch (error) {
         // Rows with artefacts in them are large.
         if (!isTooLarge(error) || numItems === 1) throw error;
         numItems = Math.max(1, Math.floor(numItems / 4));
         continue;
       }
-      yield* answer.page;
-      if (answer.isDone) return;
-      cursor = answer.continueCursor;
+      yield* response.page;
+      if (response.isDone) return;
+      cursor = response.continueCursor;
     }
   }
 
@@ -138,34 +126,21 @@ export class ConvexInstance {
     }
   }
 
-  /**
-   * A public function of the app. Only queries are asked again while the backend is away: of a mutation nobody knows whether it was done.
-   * @throws ConvexFailure "no-function" when the app's functions are not deployed
-   */
-  call(kind: FunctionKind, path: string, args: Readonly<Record<string, Value>>): Promise<Value> {
-    return this.api.call(kind, path, args);
-  }
-
-  /** A call of the admin's HTTP API that is no function: a small JSON, or a part of an upload. @throws ConvexFailure unless it was done */
-  admin(path: string, body: Uint8Array<ArrayBuffer> | Readonly<Record<string, unknown>> | undefined): Promise<unknown> {
-    return this.api.admin(path, body);
-  }
-
   /** Imports that the backend knows, newest first where it sorts them. */
   async imports(): Promise<ImportStatus[]> {
-    const list = (await this.api.system("_system/cli/queryImport:list", {})) as unknown as readonly Fields[];
+    const list = (await this.system("_system/cli/queryImport:list", {})) as unknown as readonly Fields[];
     return list.map(importStatus);
   }
 
   /** One import; undefined when the backend does not know it. */
   async importStatus(importId: string): Promise<ImportStatus | undefined> {
-    const found = (await this.api.system("_system/cli/queryImport:default", { importId })) as Fields | null;
+    const found = (await this.system("_system/cli/queryImport:default", { importId })) as Fields | null;
     return found === null ? undefined : importStatus(found);
   }
 
   /** State of the newest export; undefined when there was none. */
   async exportState(): Promise<string | undefined> {
-    const found = (await this.api.system("_system/cli/exports:getLatest", {})) as Fields | null;
+    const found = (await this.system("_system/cli/exports:getLatest", {})) as Fields | null;
     return found === null ? undefined : String(found.state);
   }
 
@@ -177,12 +152,12 @@ export class ConvexInstance {
   async hashFile(internalId: string): Promise<{ readonly sha256: string; readonly size: number } | undefined> {
     const hash = createHash("sha256");
     let size = 0;
-    const { status } = await request(`${this.access.address}/api/storage/${encodeURIComponent(internalId)}`, {
+    const { status } = await request(`${this.access.address}${storagePath(encodeURIComponent(internalId))}`, {
       signal: this.options.signal,
-      answerTimeout: PIECE_TIMEOUT,
-      onData: (piece) => {
-        hash.update(piece);
-        size += piece.length;
+      answerTimeout: CHUNK_TIMEOUT,
+      onData: (chunk) => {
+        hash.update(chunk);
+        size += chunk.length;
       },
     });
     if (status === 404) return undefined;

@@ -1,4 +1,4 @@
-/** A snapshot's upload in parts, as the CLI makes it, with a record on disk: an upload that broke off goes on with the next part. */
+/** Multipart snapshot upload, as in the Convex CLI. A record on disk lets an interrupted upload resume. */
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -15,8 +15,8 @@ import type { ConvexInstance } from "./instance";
 const PART_BYTES = 5 * 2 ** 20;
 const MAX_PARTS = 9_999;
 /** A connection that breaks is tried again; a backend that restarts is back within this time. */
-const PART_PATIENCE = Duration.minutes(1);
-const RETRY_EVERY = Duration.seconds(1);
+const PART_RETRY_TIMEOUT = Duration.minutes(1);
+const RETRY_INTERVAL = Duration.seconds(1);
 
 /** What is imported. */
 export interface SnapshotFile {
@@ -142,7 +142,7 @@ export async function uploadSnapshot(
           { path: snapshot.path },
           `${snapshot.path} became shorter while it was uploaded; nothing was imported: export it again`,
         );
-      const token = await patiently(
+      const token = await withRetries(
         () =>
           instance.admin(
             `/api/import/upload_part?uploadToken=${encodeURIComponent(head.uploadToken)}&partNumber=${number}`,
@@ -166,7 +166,7 @@ export async function uploadSnapshot(
     return { importId, resumedParts: parts.length };
   } catch (error) {
     step.failed(signal?.aborted ? "interrupted" : "see below");
-    // The backend forgot the upload, or it was handed over and the answer was lost: a new one begins from the first part.
+    // The backend forgot the upload, or it was handed over and the response was lost: a new one begins from the first part.
     if (known && error instanceof ConvexFailure && error.reason === "refused") {
       await records.remove(name, snapshot);
       return uploadSnapshot(instance, snapshot, options);
@@ -200,18 +200,18 @@ async function begin(
 }
 
 /** A part that arrives twice counts once. */
-async function patiently<T>(
+async function withRetries<T>(
   work: () => Promise<T>,
-  { patience = PART_PATIENCE, retryEvery = RETRY_EVERY, signal }: UploadOptions,
+  { patience = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
 ): Promise<T> {
   const deadline = Date.now() + patience.milliseconds;
   for (;;) {
     try {
       return await work();
     } catch (error) {
-      const passing =
+      const transient =
         error instanceof Unreachable || (error instanceof ConvexFailure && error.reason === "unavailable");
-      if (!passing || signal?.aborted || Date.now() >= deadline) throw error;
+      if (!transient || signal?.aborted || Date.now() >= deadline) throw error;
       await wait(retryEvery.milliseconds, undefined, { signal });
     }
   }

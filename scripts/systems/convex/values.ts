@@ -23,23 +23,23 @@ export function parseExported(line: string): Fields {
   const parsed: unknown = JSON.parse(marked);
   if (parsed === null || typeof parsed !== "object" || Array.isArray(parsed) || NUMBER in parsed)
     throw new SyntaxError("the line is no JSON object");
-  return exported(parsed) as Fields;
+  return decodeValue(parsed) as Fields;
 }
 
-function exported(value: unknown): Value {
+function decodeValue(value: unknown): Value {
   if (value === null || typeof value !== "object") return value as Value;
-  if (Array.isArray(value)) return value.map(exported);
+  if (Array.isArray(value)) return value.map(decodeValue);
   const entries = Object.entries(value);
   const [[key, content] = []] = entries;
-  if (entries.length === 1 && key === NUMBER) return numeral(content as string);
+  if (entries.length === 1 && key === NUMBER) return parseNumber(content as string);
   // Bytes and special floats look in an export as in the API.
   if (entries.length === 1 && (key === "$bytes" || key === "$float"))
     return jsonToConvex(value as Parameters<typeof jsonToConvex>[0]);
-  return Object.fromEntries(entries.map(([name, field]) => [name, exported(field)]));
+  return Object.fromEntries(entries.map(([name, field]) => [name, decodeValue(field)]));
 }
 
 /** A number without dot and exponent is an int64. As the real import has it, -0 is a float, and so is what an int64 cannot hold. */
-function numeral(text: string): Value {
+function parseNumber(text: string): Value {
   if (!/^-?\d+$/.test(text) || text === "-0") return Number(text);
   const integer = BigInt(text);
   return integer < INT64.min || integer > INT64.max ? Number(text) : integer;

@@ -9,7 +9,7 @@ import { labMachines, nomadServers, publishedAddress, type Machine } from "./mac
 import { NomadClient } from "../nomad/client";
 
 /** Everything is on this machine: a server that takes longer is paused or cut off, and is reported so. */
-const ANSWER_TIMEOUT = Duration.seconds(6);
+const RESPONSE_TIMEOUT = Duration.seconds(6);
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
 export interface LabClients {
@@ -22,7 +22,7 @@ export interface LabClients {
 
 export function labClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
   const machines = labMachines(env, lab);
-  const bounds = { connectTimeout: CONNECT_TIMEOUT, answerTimeout: ANSWER_TIMEOUT };
+  const limits = { connectTimeout: CONNECT_TIMEOUT, answerTimeout: RESPONSE_TIMEOUT };
   const consul = machines
     .filter(({ role }) => role === "consul")
     .flatMap((machine) => {
@@ -35,7 +35,7 @@ export function labClients(env: Environment, lab: Lab, access: LabAccess): LabCl
                 address: `https://${address}`,
                 client: new ConsulClient(
                   `https://${address}`,
-                  { ca: access.consul.caPem, ...bounds },
+                  { ca: access.consul.caPem, ...limits },
                   access.consul.token,
                 ),
               },
@@ -50,10 +50,10 @@ export function labClients(env: Environment, lab: Lab, access: LabAccess): LabCl
         addresses: nomadAddresses(machines),
         namespace: env.nomad.namespace,
         token: access.nomad.token,
-        transport: { ca: access.nomad.caPem, ...bounds },
+        transport: { ca: access.nomad.caPem, ...limits },
       }),
     consul: new Map(consul),
-    vault: new VaultClient(access.vault.address, { ca: access.vault.caPem, ...bounds }, access.vault.token),
+    vault: new VaultClient(access.vault.address, { ca: access.vault.caPem, ...limits }, access.vault.token),
   };
 }
 

@@ -1,4 +1,4 @@
-/** A lab's door: through ports that it publishes on this machine, by what its states hold. */
+/** Connects to a lab through its published ports, with credentials from its Terraform states. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
@@ -14,8 +14,8 @@ import { labMachines, publishedAddress } from "./machines";
 import { labProbeHosts } from "./probe-hosts";
 import { labIdentity } from "./ssh-login";
 
-/** Everything is on this machine: what takes longer is paused or cut off, and the next server is asked. */
-const ANSWER_TIMEOUT = Duration.seconds(6);
+/** Everything is local: a slower server is paused or partitioned, so the next one is tried. */
+const RESPONSE_TIMEOUT = Duration.seconds(6);
 const STATE_TIMEOUT = Duration.seconds(3);
 
 /** @param engine in which the machines run */
@@ -45,7 +45,7 @@ export function connectToLab(
         consulCa: consul.caPem,
         vaultToken: vault.token,
         vaultCa: vault.caPem,
-        // By few, and once: nothing else of this process goes on meanwhile.
+        // Lazy and cached: few commands need the key, and reading it blocks the process.
         get tailscale() {
           if (!env.tailnet.enabled) return undefined;
           controlKey ??= controlServerKey();
@@ -53,10 +53,10 @@ export function connectToLab(
         },
       };
     },
-    nomad(holder) {
+    nomad(role) {
       const { nomad } = labAccess(env);
-      const { stack, output } = NOMAD_TOKENS[holder];
-      // The rights that an operator has, no more: what they do not suffice for shows in a lab.
+      const { stack, output } = NOMAD_TOKENS[role];
+      // Use an operator's permissions, so that a missing one shows up in the lab.
       const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? stackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(`${stack} is not deployed in the lab, whose Nomad this needs; bring it up with: npm run lab`);
@@ -64,7 +64,7 @@ export function connectToLab(
         addresses: [...new Set([nomad.address, ...nomadAddresses(machines)])],
         namespace: env.nomad.namespace,
         token,
-        transport: { ca: nomad.caPem, answerTimeout: ANSWER_TIMEOUT },
+        transport: { ca: nomad.caPem, answerTimeout: RESPONSE_TIMEOUT },
       };
     },
     consul() {
@@ -77,22 +77,22 @@ export function connectToLab(
       return {
         addresses: addresses.length > 0 ? addresses : [consul.address],
         token: typeof own === "string" ? own : consul.token,
-        transport: { ca: consul.caPem, answerTimeout: ANSWER_TIMEOUT },
+        transport: { ca: consul.caPem, answerTimeout: RESPONSE_TIMEOUT },
       };
     },
-    vault(_may, transport) {
+    vault(_purpose, transport) {
       const { address, token, caPem } = labAccess(env).vault;
       return new VaultClient(address, { ca: caPem, ...transport }, token);
     },
     machine: (name) => findMachine(env, name, identityFile()),
-    urls(what, places) {
-      const published = places.flatMap(({ name, port }) => {
+    urls(what, services) {
+      const published = services.flatMap(({ name, port }) => {
         const machine = machines.find((one) => one.name === name);
         return (machine && publishedAddress(machine, port)) ?? [];
       });
       if (published.length > 0) return published.map((address) => `http://${address}`);
       throw new Error(
-        `the lab publishes port ${places[0].port} of none of ${places.map(({ name }) => name).join(", ")}, ` +
+        `the lab publishes port ${services[0].port} of none of ${services.map(({ name }) => name).join(", ")}, ` +
           `so ${what} cannot be reached from here; add it to lab.published in environments/lab.ts and run: npm run lab`,
       );
     },

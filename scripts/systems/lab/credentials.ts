@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
 
-/** An API with its token and the authority of its certificate. */
+/** An API with its token and the CA of its certificate. */
 export interface Endpoint {
   readonly address: string;
   readonly token: string;

@@ -1,4 +1,4 @@
-/** Where to look inside of a lab, and with what. Tokens are shown only when they are asked for. */
+/** A lab's endpoints and their credentials. Tokens are shown only on request. */
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
 import type { OpenOptions } from "../connection";
@@ -7,7 +7,7 @@ import { labMachines, publishedAddress } from "./machines";
 import { listSshEndpoints, writeSshLogin } from "./ssh-login";
 import { writeCa } from "./variables";
 
-/** PEM files of the two authorities. */
+/** PEM files of the two CAs. */
 export interface CaFiles {
   /** Of Consul and OpenBao. */
   readonly lab: string;
@@ -116,7 +116,7 @@ export function shellExports(
     .join("\n");
 }
 
-/** What `gvfx lab open` says. */
+/** The output of `gvfx lab open`. */
 export function formatLabEndpoints(
   env: Environment,
   section: Lab,

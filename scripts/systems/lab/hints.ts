@@ -1,4 +1,4 @@
-/** What helps in a lab, as it is typed. */
+/** Suggested commands for a lab. */
 import { evaluationCommand, stopCommand } from "../nomad/dead-allocations";
 import type { CommandHints } from "../connection";
 

@@ -1,4 +1,4 @@
-/** Every member of the lab's tailnet, looked from by a program beside it in its own network. */
+/** Probe hosts for the lab: each probe runs in the network namespace of a tailnet member. */
 import { containerName } from "../../../constructs/lab/names";
 import { EXIT, labMembers } from "../../../constructs/lab/members";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
@@ -11,7 +11,7 @@ export function labProbeHosts(given: Environment, lab: Lab, engine: Engine): Pro
   const env = onTailnet(given);
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);
-  // Its place on the tailnet is kept, and the machine is there for who leaves by it.
+  // The exit node's address is always reserved, but the machine exists only when egress is configured.
   const members = labMembers(env, lab).filter(({ owner }) => owner !== EXIT || env.egress);
   return members.map(({ name, address, owner }) => ({
     ...(machines.find((machine) => machine.address === address) ?? {

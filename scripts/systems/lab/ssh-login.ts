@@ -30,8 +30,8 @@ export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
 }
 
 /** Lines of a known_hosts file. */
-export function knownHosts(entrances: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
-  return entrances.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
+export function knownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
+  return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 
 /** Writes key and known hosts, and returns ssh's options for them. */
@@ -39,7 +39,7 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
   const folder = resolve(SSH_FOLDER);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
-  // Anew: an existing file keeps its mode, and ssh refuses a key that others can read.
+  // Recreate it: an existing file keeps its mode, and ssh refuses a key that others can read.
   rmSync(key, { force: true });
   writeFileSync(key, access.sshPrivateKey, { mode: 0o600 });
   writeFileSync(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));

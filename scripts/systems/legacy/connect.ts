@@ -22,20 +22,23 @@ export function hostCommands({ legacy, dataMove }: Connection["env"]): HostComma
   };
 }
 
-const scriptsOn = (connection: Connection, signal?: AbortSignal): ((script: string) => Promise<readonly string[]>) => {
+const createScriptRunner = (
+  connection: Connection,
+  signal?: AbortSignal,
+): ((script: string) => Promise<readonly string[]>) => {
   const machine = connection.machine(LEGACY);
   const variables = withoutCredentials(connection.variables);
   return (script) => runScript(machine, script, { variables, signal });
 };
 
-/** @throws Error when nobody knows its host key */
+/** @throws Error when its host key is unknown */
 export const legacyHostOf = (connection: Connection, signal?: AbortSignal): LegacyHost =>
-  legacyHost(hostCommands(connection.env), scriptsOn(connection, signal));
+  legacyHost(hostCommands(connection.env), createScriptRunner(connection, signal));
 
 /** The database of TIMESCALE_URL, as the legacy processes have it. */
 export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove, legacy } = connection.env;
-  const run = scriptsOn(connection, signal);
+  const run = createScriptRunner(connection, signal);
   const host = legacyHostOf(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
@@ -47,8 +50,8 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
 }
 
 /**
- * Workers on the legacy host that know of no lease, which the lease therefore does not show.
- * @throws Error when the host cannot be looked at
+ * Workers on the legacy host that run without the lease, and so do not appear in it.
+ * @throws Error when the host cannot be inspected
  */
 export async function unleasedWorkers(connection: Connection): Promise<readonly string[]> {
   if (connection.env.legacy.retired) return [];

@@ -16,8 +16,8 @@ import { lookScript, readScript, reachScript, replaceScript, startScript, stopSc
 import { inCheckout } from "./shell";
 
 /** A start answers at once, and its process is there within a second; a busy host takes longer. */
-const THERE_WITHIN_MS = 30_000;
-const LOOK_EVERY_MS = 500;
+const START_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 500;
 /** Byte by byte: an env file in any encoding comes back unchanged. */
 const BYTES = "latin1";
 
@@ -34,10 +34,10 @@ export interface HostCommands {
 /** @param run runs a script with `sh` on the host and returns the lines it printed. @throws when it ends with another status than 0 */
 export function legacyHost(commands: HostCommands, run: (script: string) => Promise<readonly string[]>): LegacyHost {
   const { checkout, pidFiles, stop, start, grace } = commands;
-  const there = (body: string): Promise<readonly string[]> => run(inCheckout(checkout, body));
-  const look = async (): Promise<HostStatus> =>
-    readLook(
-      await there(
+  const runInCheckout = (body: string): Promise<readonly string[]> => run(inCheckout(checkout, body));
+  const inspect = async (): Promise<HostStatus> =>
+    parseHostStatus(
+      await runInCheckout(
         lookScript(
           WRITERS.map((name) => ({ name, pidFile: pidFiles[name], program: PROGRAMS[name] })),
           [TIMESCALE_KEY, ...TIMESCALE_SWITCHES],
@@ -46,77 +46,81 @@ export function legacyHost(commands: HostCommands, run: (script: string) => Prom
       checkout,
     );
   return {
-    inspect: look,
-    reaches: async (url) => (await there(reachScript(url))).includes("yes"),
+    inspect,
+    reaches: async (url) => (await runInCheckout(reachScript(url))).includes("yes"),
     async readFile(path): Promise<HostFile | undefined> {
-      const [line] = (await there(readScript(path))).filter((text) => text.startsWith("text"));
+      const [line] = (await runInCheckout(readScript(path))).filter((text) => text.startsWith("text"));
       if (line === undefined) return undefined;
       const bytes = Buffer.from(line.slice("text ".length), "base64");
       return { text: bytes.toString(BYTES), sha256: createHash("sha256").update(bytes).digest("hex") };
     },
     replaceFile: async (path, text, options) =>
-      void (await there(replaceScript(path, Buffer.from(text, BYTES), options))),
+      void (await runInCheckout(replaceScript(path, Buffer.from(text, BYTES), options))),
     async envValues(path, keys) {
-      const lines = await there(valuesScript(path, keys));
+      const lines = await runInCheckout(valuesScript(path, keys));
       return Object.fromEntries(
-        lines.flatMap((line) => (line.startsWith("value ") ? [[line.split(" ")[1], decoded(line.split(" ")[2])]] : [])),
+        lines.flatMap((line) =>
+          line.startsWith("value ") ? [[line.split(" ")[1], decodeBase64(line.split(" ")[2])]] : [],
+        ),
       );
     },
     stop: async (writer) =>
-      void (await there(
+      void (await runInCheckout(
         stopScript({ pidFile: pidFiles[writer], program: PROGRAMS[writer], command: stop[writer], grace }),
       )),
     async start(writers) {
       // The worker first: the app's own script starts what does not run, and would start a plain worker beside the API.
       for (const writer of WRITERS.filter((name) => writers.includes(name))) {
-        if ((await look()).writers[writer].running) continue;
-        await there(startScript(start[writer]));
-        await appears(writer, look);
+        if ((await inspect()).writers[writer].running) continue;
+        await runInCheckout(startScript(start[writer]));
+        await waitForProcess(writer, inspect);
       }
     },
   };
 }
 
-async function appears(writer: Writer, look: () => Promise<HostStatus>): Promise<void> {
-  const isThere = ({ running, ours }: WriterStatus): boolean => running !== undefined && ours;
-  const seen = await pollUntil(async () => (await look()).writers[writer], isThere, {
-    ms: THERE_WITHIN_MS,
-    everyMs: LOOK_EVERY_MS,
+async function waitForProcess(writer: Writer, inspect: () => Promise<HostStatus>): Promise<void> {
+  const isRunning = ({ running, ours }: WriterStatus): boolean => running !== undefined && ours;
+  const status = await pollUntil(async () => (await inspect()).writers[writer], isRunning, {
+    ms: START_TIMEOUT_MS,
+    everyMs: POLL_INTERVAL_MS,
   });
-  if (!isThere(seen))
+  if (!isRunning(status))
     throw new Error(
-      seen.running
-        ? `the pid file of the legacy ${writer} names process ${seen.running.pid} after its start, which is "${seen.running.args}"; see its log on the legacy host`
-        : `the legacy ${writer} was started, and no process is there that its pid file names after ${THERE_WITHIN_MS / 1_000} s; see its log on the legacy host, and repeat`,
+      status.running
+        ? `the pid file of the legacy ${writer} names process ${status.running.pid} after its start, which is "${status.running.args}"; see its log on the legacy host`
+        : `the legacy ${writer} was started, and no process is there that its pid file names after ${START_TIMEOUT_MS / 1_000} s; see its log on the legacy host, and repeat`,
     );
 }
 
-const decoded = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
+const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
 
-function readLook(lines: readonly string[], checkout: string): HostStatus {
+function parseHostStatus(lines: readonly string[], checkout: string): HostStatus {
   const words = lines.map((line) => line.split(" "));
   const parents = new Map(
     words.filter(([kind]) => kind === "process").map(([, pid, parent]) => [Number(pid), Number(parent)]),
   );
   const writer = (name: Writer): WriterStatus => {
     const [, , pid, args, url] = words.find(([kind, of]) => kind === "running" && of === name) ?? [];
-    const running = pid === undefined ? undefined : { pid: Number(pid), args: decoded(args) };
+    const running = pid === undefined ? undefined : { pid: Number(pid), args: decodeBase64(args) };
     const variables = Object.fromEntries(
-      words.flatMap(([kind, of, key, value]) => (kind === "variable" && of === name ? [[key, decoded(value)]] : [])),
+      words.flatMap(([kind, of, key, value]) =>
+        kind === "variable" && of === name ? [[key, decodeBase64(value)]] : [],
+      ),
     );
     // A worker under its lease is a child of the process that the pid file names.
     const strangers = words.flatMap(([kind, of, match, matched, cwd]) =>
       kind === "match" &&
       of === name &&
-      !descends(Number(match), running?.pid, parents) &&
-      inside(decoded(matched), decoded(cwd), checkout)
-        ? [{ pid: Number(match), args: decoded(matched) }]
+      !isDescendant(Number(match), running?.pid, parents) &&
+      runsInCheckout(decodeBase64(matched), decodeBase64(cwd), checkout)
+        ? [{ pid: Number(match), args: decodeBase64(matched) }]
         : [],
     );
     return {
       running,
       ours: running !== undefined && running.args.includes(PROGRAMS[name]),
-      convexUrl: decoded(url) || undefined,
+      convexUrl: decodeBase64(url) || undefined,
       variables,
       strangers,
     };
@@ -134,11 +138,11 @@ function readLook(lines: readonly string[], checkout: string): HostStatus {
 }
 
 /** Also itself. */
-function descends(pid: number, from: number | undefined, parents: ReadonlyMap<number, number>): boolean {
+function isDescendant(pid: number, from: number | undefined, parents: ReadonlyMap<number, number>): boolean {
   for (let at: number | undefined = pid; at !== undefined && at > 1; at = parents.get(at)) if (at === from) return true;
   return false;
 }
 
 /** Another checkout's process, or a container's, is not this app's; nor is an editor that has the file open. */
-const inside = (args: string, cwd: string, checkout: string): boolean =>
+const runsInCheckout = (args: string, cwd: string, checkout: string): boolean =>
   /\b(bun|node)\b/.test(args) && (args.includes(`${checkout}/`) || cwd === checkout || cwd.startsWith(`${checkout}/`));

@@ -12,7 +12,7 @@ export const inBash = (checkout: string, body: string): string =>
 export const psqlScript = (variables: string, sql: string): string =>
   `export ${variables} PGOPTIONS=${quoted(OPTIONS)}\npsql -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
 
-/** Asks a database from the legacy host. @param url postgres://… */
+/** Queries a database from the legacy host. @param url postgres://… */
 export const queryScript = (checkout: string, url: string, sql: string): string =>
   inBash(checkout, psqlScript(libpqVariables(url), sql));
 
@@ -35,7 +35,7 @@ export function libpqVariables(url: string): string {
 }
 
 export interface SqlDatabase {
-  /** For sentences. */
+  /** For messages. */
   readonly address: string;
   /** @returns lines, their columns divided by "|" */
   query(sql: string): Promise<readonly string[]>;

@@ -4,7 +4,7 @@ import type { Duration } from "../../../contracts/units";
 import { FUNCTIONS } from "./shell";
 
 /** Last lines that are shown of a failed start. */
-const LINES_SAID = 5;
+const ERROR_LINES = 5;
 
 /**
  * running <writer> <pid> <args> <CONVEX_URL>; variable <writer> <key> <value>; process <pid> <parent>; match <writer> <pid> <args> <working folder>; free <KiB>
@@ -115,7 +115,7 @@ export function startScript(command: string): string {
 trap 'rm -f "$said"' EXIT
 bash -lc ${quoted(command)} </dev/null >"$said" 2>&1 || {
   status=$?
-  tail -n ${LINES_SAID} "$said" | tr '\\n' ' ' >&2
+  tail -n ${ERROR_LINES} "$said" | tr '\\n' ' ' >&2
   echo "(status $status)" >&2
   exit 1
 }`;

@@ -46,7 +46,7 @@ export interface LegacyHost {
   /** A file of the checkout; undefined when there is none. */
   readFile(path: string): Promise<HostFile | undefined>;
   /**
-   * Puts a new text in place of a file's, at once and with its mode and owner.
+   * Replaces a file atomically, and keeps its mode and owner.
    * @param expected SHA-256 that the file must still have. @param backup path that keeps the old text, unless it exists
    * @throws Error when it was changed meanwhile
    */
@@ -55,9 +55,9 @@ export interface LegacyHost {
     text: string,
     options: { readonly expected: string; readonly backup?: string },
   ): Promise<void>;
-  /** Values that a shell reads from an env file: only of keys that are asked for and set. */
+  /** Values that a shell reads from an env file: only of keys that are requested and set. */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
-  /** Ends a writer, once its identity is checked, and returns when it is gone. @throws Error when it does not end, or the pid is another program's */
+  /** Verifies a writer's identity, stops it and waits for its exit. @throws Error when it keeps running, or the pid is another program's */
   stop(writer: Writer): Promise<void>;
   /** Starts the writers that do not run, the worker first. @throws Error when one is not there afterwards */
   start(writers: readonly Writer[]): Promise<void>;

@@ -9,7 +9,7 @@ export const RL_OPS_KEY = STORE_SWITCHES.trading;
 /** With any of them part of the app's data is in the Postgres of TIMESCALE_URL. */
 export const TIMESCALE_SWITCHES: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
 
-/** What the env files give the legacy processes: of each key that is asked for and set, the value of the first file that sets it. */
+/** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
 export async function effectiveValues(
   host: LegacyHost,
   { envFiles }: { readonly envFiles: readonly string[] },

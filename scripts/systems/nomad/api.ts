@@ -1,13 +1,22 @@
 /**
  * Nomad's HTTP API. Every request of ours goes through here: any of several servers may answer it, and while they elect
- * a leader it is sent again. A POST is not: what it asks for may have been done already.
+ * a leader it is retried. A POST is not, because it may have taken effect.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, request, UnexpectedResponse, Unreachable, type HttpResponse, type TransportOptions } from "../http";
+import { isRetryable, json, requestAny, requireOk, type HttpResponse, type TransportOptions } from "../http";
+import {
+  allocationsSchema,
+  nodesSchema,
+  deploymentSchema,
+  type Allocation,
+  type ClientNode,
+  type Deployment,
+} from "./schemas";
 
 export interface NomadEndpoint {
-  /** Of several servers, or one; each request goes to the first that answers. */
+  /** One or more servers; each request goes to the first that responds. */
   readonly addresses: readonly string[];
   readonly namespace: string;
   readonly token: string;
@@ -17,76 +26,94 @@ export interface NomadEndpoint {
 }
 
 export interface NomadRequest {
-  /** PUT says how something is to be, and may be sent twice; Nomad takes it wherever it takes a POST. @default "GET" */
+  /** PUT is idempotent and may be retried; Nomad accepts it wherever it accepts POST. @default "GET" */
   readonly method?: "GET" | "PUT" | "POST" | "DELETE";
   readonly body?: unknown;
 }
 
-/** A server that does not answer is passed over soon: the next one may. */
-const TRY_NEXT_AFTER = Duration.seconds(3);
-const AGAIN_AFTER = Duration.ms(500);
+/** Short, so that an unreachable server fails over quickly. */
+const FAILOVER_TIMEOUT = Duration.seconds(3);
+const RETRY_INTERVAL = Duration.ms(500);
 /** A server that found no leader has done nothing. */
 const NOTHING_DONE = /no cluster leader|no path to region|connection refused/i;
-/** One that lost the leader in the middle does not know. */
+/** A server that lost the leader during a request cannot tell whether it was applied. */
 const LEADERLESS =
   /no cluster leader|no path to region|leadership|connection refused|i\/o timeout|rpc error: (EOF|stream closed|session shutdown)/i;
+
+const runsSchema = z.array(z.object({ ID: z.string(), Status: z.string() })).nullable();
 
 export class NomadApi {
   constructor(readonly endpoint: NomadEndpoint) {}
 
+  /** The leader's address; empty when there is none. */
+  async leader(): Promise<string> {
+    return z.string().parse(await this.read("/v1/status/leader", "Nomad's leader"));
+  }
+
+  /** Addresses of the voting servers. */
+  async peers(): Promise<string[]> {
+    return z.array(z.string()).parse(await this.read("/v1/status/peers", "Nomad's servers"));
+  }
+
+  async nodes(): Promise<ClientNode[]> {
+    return nodesSchema.parse(await this.read("/v1/nodes", "Nomad's nodes"));
+  }
+
+  async allocations(job: string): Promise<Allocation[]> {
+    const found = await this.read(`/v1/job/${job}/allocations`, `Nomad's allocations of ${job}`);
+    return allocationsSchema.parse(found ?? []);
+  }
+
+  async latestDeployment(job: string): Promise<Deployment | undefined> {
+    const found = await this.read(`/v1/job/${job}/deployment`, `Nomad's deployment of ${job}`);
+    return found ? deploymentSchema.parse(found) : undefined;
+  }
+
+  /** IDs of a periodic job's unfinished runs. @param name of the job, for the error message */
+  async activeRuns(job: string, name: string): Promise<string[]> {
+    const runs = runsSchema.parse(await this.read(`/v1/jobs?prefix=${job}/`, `Nomad's runs of ${name}`)) ?? [];
+    return runs.filter(({ Status }) => Status !== "dead").map(({ ID }) => ID);
+  }
+
   /**
-   * What is at a path.
+   * Reads the JSON at a path.
    * @param what it is, for the error: "Nomad's jobs"
    * @returns undefined when nothing is there
    * @throws UnexpectedResponse, for example to a token that may not read it
    */
   async read(path: string, what: string): Promise<unknown> {
-    const answer = await this.send(path);
-    if (answer.status === 404) return undefined;
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return answer.text === "" ? undefined : json(answer, what);
+    const response = await this.send(path);
+    return response.status === 404 ? undefined : parseBody(response, what);
   }
 
   /** @throws Unreachable when no server answers */
-  async send(path: string, asked: NomadRequest = {}): Promise<HttpResponse> {
+  async send(path: string, options: NomadRequest = {}): Promise<HttpResponse> {
     const end = Date.now() + (this.endpoint.patience?.milliseconds ?? 0);
-    const once = asked.method === "POST";
+    const once = options.method === "POST";
     for (;;) {
-      const answer = await this.toAny(path, asked).catch((error: unknown) => {
-        if (mayBeSentAgain(error, once) && Date.now() < end) return undefined;
+      const response = await this.sendToAny(path, options).catch((error: unknown) => {
+        if (isRetryable(error, options.method) && Date.now() < end) return undefined;
         throw error;
       });
-      const leaderless = answer?.status === 500 && (once ? NOTHING_DONE : LEADERLESS).test(answer.text);
-      if (answer && (!leaderless || Date.now() >= end)) return answer;
-      await pause(AGAIN_AFTER.milliseconds);
+      const leaderless = response?.status === 500 && (once ? NOTHING_DONE : LEADERLESS).test(response.text);
+      if (response && (!leaderless || Date.now() >= end)) return response;
+      await pause(RETRY_INTERVAL.milliseconds);
     }
   }
 
-  private async toAny(path: string, { method = "GET", body }: NomadRequest): Promise<HttpResponse> {
+  private sendToAny(path: string, { method = "GET", body }: NomadRequest): Promise<HttpResponse> {
     const { addresses, namespace, token, transport } = this.endpoint;
-    let first: unknown;
-    for (const address of addresses) {
-      try {
-        return await request(
-          `${address.replace(/\/$/, "")}${path}${path.includes("?") ? "&" : "?"}namespace=${namespace}`,
-          {
-            ...(addresses.length > 1 ? { connectTimeout: TRY_NEXT_AFTER } : {}),
-            ...transport,
-            method,
-            headers: { "x-nomad-token": token },
-            ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-          },
-        );
-      } catch (error) {
-        if (!mayBeSentAgain(error, method === "POST")) throw error;
-        // The first address is the one that people know.
-        first ??= error;
-      }
-    }
-    throw first ?? new Unreachable("other", "no address of Nomad is known");
+    return requestAny("Nomad", addresses, `${path}${path.includes("?") ? "&" : "?"}namespace=${namespace}`, {
+      ...(addresses.length > 1 ? { connectTimeout: FAILOVER_TIMEOUT } : {}),
+      ...transport,
+      method,
+      headers: { "x-nomad-token": token },
+      body: JSON.stringify(body),
+    });
   }
 }
 
-function mayBeSentAgain(error: unknown, once: boolean): boolean {
-  return error instanceof Unreachable && error.reason !== "interrupted" && !(once && error.heard);
+/** Undefined for an empty body. @throws UnexpectedResponse unless the status is 200 */
+export function parseBody(response: HttpResponse, what: string): unknown {
+  return requireOk(response, what).text === "" ? undefined : json(response, what);
 }

@@ -1,7 +1,7 @@
-/** How the cluster and its jobs are. Any server may say it, whether or not there is a leader. */
+/** Cluster and job status. Reads are stale, so they work without a leader. */
 import { z } from "zod";
-import { json, UnexpectedResponse, type HttpResponse } from "../http";
-import { NomadApi, type NomadEndpoint } from "./api";
+import { NomadApi, parseBody, type NomadEndpoint } from "./api";
+import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
 
 export interface NomadServer {
   readonly name: string;
@@ -52,9 +52,6 @@ export interface NomadAllocation {
 const peersSchema = z.object({
   Members: z.array(z.object({ Name: z.string(), Addr: z.string(), Status: z.string() })),
 });
-const nodesSchema = z.array(
-  z.object({ Name: z.string(), Status: z.string(), SchedulingEligibility: z.string(), Drain: z.boolean() }),
-);
 const listSchema = z.array(z.object({ ID: z.string(), ParentID: z.string() }));
 const jobSchema = z.object({
   ID: z.string(),
@@ -64,30 +61,7 @@ const jobSchema = z.object({
   Periodic: z.object({}).nullish(),
   TaskGroups: z.array(z.object({ Name: z.string(), Count: z.number() })),
 });
-const eventSchema = z.object({ Type: z.string(), DisplayMessage: z.string().optional() });
-const allocationsSchema = z.array(
-  z.object({
-    ID: z.string(),
-    JobID: z.string(),
-    TaskGroup: z.string(),
-    JobVersion: z.number(),
-    NodeName: z.string(),
-    DesiredStatus: z.string(),
-    ClientStatus: z.string(),
-    CreateTime: z.number(),
-    TaskStates: z
-      .record(
-        z.string(),
-        z.object({
-          State: z.enum(["pending", "running", "dead"]),
-          Failed: z.boolean(),
-          Restarts: z.number(),
-          Events: z.array(eventSchema).nullish(),
-        }),
-      )
-      .nullish(),
-  }),
-);
+const taskStateSchema = z.enum(["pending", "running", "dead"]);
 
 export class NomadClient {
   private readonly api: NomadApi;
@@ -98,15 +72,15 @@ export class NomadClient {
 
   /** Address of the leader; undefined when there is none. */
   async leader(): Promise<string | undefined> {
-    const answer = await this.api.send("/v1/status/leader");
-    if (answer.status === 500) return undefined;
-    return z.string().parse(this.read(answer, "Nomad's leader")) || undefined;
+    const response = await this.api.send("/v1/status/leader");
+    if (response.status === 500) return undefined;
+    return z.string().parse(parseBody(response, "Nomad's leader")) || undefined;
   }
 
   /** Servers as one of them sees the others; none is the leader while there is none. */
   async servers(): Promise<NomadServer[]> {
     const leader = await this.leader();
-    const { Members } = peersSchema.parse(this.read(await this.api.send("/v1/agent/members"), "Nomad's servers"));
+    const { Members } = peersSchema.parse(await this.get("/v1/agent/members", "Nomad's servers"));
     return Members.map(({ Name, Addr, Status }) => ({
       name: Name.replace(/\.[^.]*$/, ""),
       address: Addr,
@@ -117,14 +91,13 @@ export class NomadClient {
 
   /** Items of a variable; undefined when there is none. */
   async variable(path: string): Promise<Readonly<Record<string, string>> | undefined> {
-    const answer = await this.api.send(`/v1/var/${path}?stale`);
-    if (answer.status === 404) return undefined;
-    return z.object({ Items: z.record(z.string(), z.string()) }).parse(this.read(answer, `Nomad's variable ${path}`))
-      .Items;
+    const response = await this.api.send(`/v1/var/${path}?stale`);
+    if (response.status === 404) return undefined;
+    return variableSchema.parse(parseBody(response, `Nomad's variable ${path}`)).Items;
   }
 
   async nodes(): Promise<NomadNode[]> {
-    return nodesSchema.parse(this.read(await this.api.send("/v1/nodes?stale"), "Nomad's nodes")).map((node) => ({
+    return nodesSchema.parse(await this.get("/v1/nodes?stale", "Nomad's nodes")).map((node) => ({
       name: node.Name,
       status: node.Status,
       eligible: node.SchedulingEligibility === "eligible",
@@ -135,15 +108,13 @@ export class NomadClient {
   /** Ids of the jobs of the namespace, without the runs of periodic ones. */
   async jobIds(): Promise<string[]> {
     return listSchema
-      .parse(this.read(await this.api.send(`/v1/jobs?stale`), "Nomad's jobs"))
+      .parse(await this.get(`/v1/jobs?stale`, "Nomad's jobs"))
       .filter(({ ParentID }) => ParentID === "")
       .map(({ ID }) => ID);
   }
 
   async job(id: string): Promise<NomadJob> {
-    const job = jobSchema.parse(
-      this.read(await this.api.send(`/v1/job/${encodeURIComponent(id)}?stale`), `Nomad's job ${id}`),
-    );
+    const job = jobSchema.parse(await this.get(`/v1/job/${encodeURIComponent(id)}?stale`, `Nomad's job ${id}`));
     return {
       id: job.ID,
       type: job.Type,
@@ -157,7 +128,7 @@ export class NomadClient {
   /** Every allocation of the namespace that Nomad still knows. */
   async allocations(): Promise<NomadAllocation[]> {
     const list = allocationsSchema.parse(
-      this.read(await this.api.send(`/v1/allocations?stale&task_states=true`), "Nomad's allocations"),
+      await this.get(`/v1/allocations?stale&task_states=true`, "Nomad's allocations"),
     );
     return list.map((it) => ({
       id: it.ID,
@@ -170,42 +141,36 @@ export class NomadClient {
       createdAt: it.CreateTime,
       tasks: Object.entries(it.TaskStates ?? {}).map(([name, state]) => ({
         name,
-        state: state.State,
+        state: taskStateSchema.parse(state.State),
         failed: state.Failed,
         restarts: state.Restarts,
-        lastEvent: lastOf(state.Events ?? []),
+        lastEvent: state.Events?.map(formatTaskEvent).at(-1) ?? "",
       })),
     }));
   }
 
-  /** Ends an allocation's tasks and starts them again in place. */
+  /** Restarts an allocation's tasks in place. */
   async restartAllocation(id: string): Promise<void> {
-    this.read(
+    parseBody(
       await this.api.send(`/v1/client/allocation/${id}/restart`, { method: "POST", body: {} }),
       `restarting allocation ${id.slice(0, 8)}`,
     );
   }
 
-  /** The end of what a task wrote, also of one that is gone; undefined when Nomad has it no more. */
+  /** The tail of a task's log, even after it has stopped; undefined when Nomad no longer has it. */
   async taskLog(
     allocation: string,
     task: string,
     stream: "stdout" | "stderr",
     bytes: number,
   ): Promise<string | undefined> {
-    const answer = await this.api.send(
+    const response = await this.api.send(
       `/v1/client/fs/logs/${allocation}?task=${encodeURIComponent(task)}&type=${stream}&plain=true&origin=end&offset=${bytes}`,
     );
-    return answer.status === 200 ? answer.text : undefined;
+    return response.status === 200 ? response.text : undefined;
   }
 
-  private read(answer: HttpResponse, what: string): unknown {
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return answer.text === "" ? undefined : json(answer, what);
+  private async get(path: string, what: string): Promise<unknown> {
+    return parseBody(await this.api.send(path), what);
   }
-}
-
-function lastOf(events: readonly z.output<typeof eventSchema>[]): string {
-  const event = events.at(-1);
-  return event ? [event.Type, event.DisplayMessage].filter(Boolean).join(": ") : "";
 }

@@ -1,18 +1,19 @@
 /** Why a deployment of a job failed: version, allocation, what happened, and the check that it had to pass. */
 import { z } from "zod";
 import type { NomadApi } from "./api";
+import { allocationsSchema, deploymentSchema, formatTaskEvent } from "./schemas";
 
 export interface FailedAllocation {
   readonly id: string;
   readonly node: string;
-  /** What the tasks went through, oldest first. */
+  /** Task events, oldest first. */
   readonly events: readonly string[];
 }
 
 export interface FailedDeployment {
   readonly job: string;
   readonly version: number;
-  /** What Nomad says of it, for example that it rolls back. */
+  /** Nomad's status description, for example that it is rolling back. */
   readonly description: string;
   readonly images: readonly string[];
   /** What had to pass, for example "GET /health of gvfx-api-alloc, every 5 s". */
@@ -20,34 +21,7 @@ export interface FailedDeployment {
   readonly allocations: readonly FailedAllocation[];
 }
 
-const deploymentsSchema = z.array(
-  z.object({
-    ID: z.string(),
-    JobVersion: z.number(),
-    Status: z.string(),
-    StatusDescription: z.string(),
-    CreateIndex: z.number(),
-    CreateTime: z.number().optional(),
-  }),
-);
-const allocationsSchema = z.array(
-  z.object({
-    ID: z.string(),
-    NodeName: z.string(),
-    ClientStatus: z.string(),
-    DeploymentStatus: z.object({ Healthy: z.boolean().nullish() }).nullish(),
-    TaskStates: z
-      .record(
-        z.string(),
-        z.object({
-          Failed: z.boolean(),
-          Restarts: z.number(),
-          Events: z.array(z.object({ Type: z.string(), DisplayMessage: z.string() })),
-        }),
-      )
-      .nullish(),
-  }),
-);
+const deploymentsSchema = z.array(deploymentSchema);
 const versionsSchema = z.object({
   Versions: z.array(
     z.object({
@@ -78,7 +52,7 @@ const ROUTINE: ReadonlySet<string> = new Set([
   "Driver",
   "Killing",
 ]);
-/** An allocation that is restarted says the same many times; the last ones tell the end. */
+/** A restarting allocation repeats its events; the last ones show the outcome. */
 const MAX_EVENTS = 6;
 
 /**
@@ -131,9 +105,10 @@ export async function failedDeployment(
         id: a.ID,
         node: a.NodeName,
         events: Object.entries(a.TaskStates ?? {}).flatMap(([task, { Events }]) =>
-          Events.filter(({ Type }) => !ROUTINE.has(Type))
+          (Events ?? [])
+            .filter(({ Type }) => !ROUTINE.has(Type))
             .slice(-MAX_EVENTS)
-            .map(({ Type, DisplayMessage }) => `${task}: ${Type}${DisplayMessage ? `: ${DisplayMessage}` : ""}`),
+            .map((event) => `${task}: ${formatTaskEvent(event)}`),
         ),
       })),
   };

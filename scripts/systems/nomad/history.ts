@@ -1,6 +1,7 @@
-/** What Nomad still knows of the past: it keeps ended allocations and deployments for three days, and ten events of a node. */
+/** Nomad's history. It keeps terminal allocations and deployments for three days, and ten events per node. */
 import { z } from "zod";
 import type { NomadApi } from "./api";
+import { allocationsSchema, nodesSchema, deploymentSchema } from "./schemas";
 
 export interface PastEvent {
   readonly at: number;
@@ -11,7 +12,7 @@ export interface PastAllocation {
   readonly job: string;
   readonly node: string;
   readonly status: string;
-  /** When the servers heard of it last. */
+  /** Time of the last update. */
   readonly changedAt: number;
   /** Of each task, oldest first. */
   readonly tasks: readonly {
@@ -36,48 +37,17 @@ export interface NomadHistory {
   readonly deployments: readonly PastDeployment[];
 }
 
-/** Nomad's own words for a moment that never was. */
-const time = z
-  .string()
-  .nullish()
-  .transform((text) => (text && !text.startsWith("0001-") ? Date.parse(text) : undefined));
-const nanoseconds = z.number().transform((ns) => Math.floor(ns / 1e6));
+/** Nomad reports an unset time as year 1. */
+const parseTime = (text?: string | null) => (text && !text.startsWith("0001-") ? Date.parse(text) : undefined);
+const toMilliseconds = (nanoseconds: number) => Math.floor(nanoseconds / 1e6);
 
-const nodesSchema = z.array(z.object({ ID: z.string(), Name: z.string() }));
 const nodeSchema = z.object({
   Status: z.string(),
   /** In seconds. */
   StatusUpdatedAt: z.number(),
   Events: z.array(z.object({ Message: z.string(), Timestamp: z.string().transform((text) => Date.parse(text)) })),
 });
-const allocationsSchema = z.array(
-  z.object({
-    JobID: z.string(),
-    JobType: z.string(),
-    NodeName: z.string(),
-    ClientStatus: z.string(),
-    ModifyTime: nanoseconds,
-    TaskStates: z
-      .record(
-        z.string(),
-        z.object({
-          StartedAt: time,
-          FinishedAt: time,
-          Events: z.array(z.object({ Type: z.string(), Time: nanoseconds })).nullish(),
-        }),
-      )
-      .nullish(),
-  }),
-);
-const deploymentsSchema = z.array(
-  z.object({
-    JobID: z.string(),
-    JobVersion: z.number(),
-    Status: z.string(),
-    StatusDescription: z.string(),
-    CreateTime: nanoseconds,
-  }),
-);
+const deploymentsSchema = z.array(deploymentSchema.extend({ JobID: z.string(), CreateTime: z.number() }));
 
 export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
   const [nodes, allocations, deployments] = await Promise.all([
@@ -104,11 +74,11 @@ export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
         job: it.JobID,
         node: it.NodeName,
         status: it.ClientStatus,
-        changedAt: it.ModifyTime,
+        changedAt: toMilliseconds(it.ModifyTime),
         tasks: Object.values(it.TaskStates ?? {}).map(({ StartedAt, FinishedAt, Events }) => ({
-          startedAt: StartedAt,
-          finishedAt: FinishedAt,
-          events: (Events ?? []).map(({ Type, Time }) => ({ at: Time, what: Type })),
+          startedAt: parseTime(StartedAt),
+          finishedAt: parseTime(FinishedAt),
+          events: (Events ?? []).map(({ Type, Time }) => ({ at: toMilliseconds(Time), what: Type })),
         })),
       })),
     deployments: deploymentsSchema.parse(deployments).map((it) => ({
@@ -116,7 +86,7 @@ export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
       version: it.JobVersion,
       status: it.Status,
       why: it.StatusDescription,
-      at: it.CreateTime,
+      at: toMilliseconds(it.CreateTime),
     })),
   };
 }

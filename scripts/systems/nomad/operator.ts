@@ -1,8 +1,9 @@
-/** Nomad as an operator with the management token uses it: jobs as they are registered, drains, stops, and who leads the servers. */
+/** Operator actions in Nomad: registering and stopping jobs, draining nodes and transferring leadership. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { json, UnexpectedResponse, type HttpResponse } from "../http";
-import { NomadApi, type NomadEndpoint, type NomadRequest } from "./api";
+import { UnexpectedResponse, type HttpResponse } from "../http";
+import { NomadApi, parseBody, type NomadEndpoint, type NomadRequest } from "./api";
+import { allocationsSchema, nodesSchema } from "./schemas";
 
 /** A job as Nomad returns and accepts it. Fields that a drill changes are named; the others are sent back unchanged. */
 export interface RegisteredJob {
@@ -26,39 +27,12 @@ export interface RegisteredTask {
   readonly [key: string]: unknown;
 }
 
-/** Nomad refused the request, and said why. */
-export class Refused extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "Refused";
-  }
-}
-
 const peersSchema = z.object({ Servers: z.array(z.object({ ID: z.string(), Node: z.string(), Leader: z.boolean() })) });
-const nodesSchema = z.array(
-  z.object({
-    ID: z.string(),
-    Name: z.string(),
-    Drain: z.boolean().optional(),
-    SchedulingEligibility: z.string().optional(),
-  }),
-);
-const allocationsSchema = z.array(
-  z.object({
-    ID: z.string(),
-    JobID: z.string(),
-    NodeName: z.string(),
-    ClientStatus: z.string(),
-    DesiredStatus: z.string(),
-    DeploymentStatus: z.object({ Healthy: z.boolean().nullish() }).nullish(),
-  }),
-);
 const stubsSchema = z.array(z.object({ ID: z.string() }));
 const statusSchema = z.object({ Status: z.string() });
-const deploymentSchema = z.object({ Status: z.string(), JobVersion: z.number() }).nullable();
 
-/** An election, with room. */
-const LEADER_WITHIN = Duration.seconds(30);
+/** The duration of an election, plus a margin. */
+const ELECTION_TIMEOUT = Duration.seconds(30);
 /** Longer than any job that a drill moves takes to stop. */
 const DRAIN_DEADLINE = Duration.minutes(2);
 
@@ -66,48 +40,48 @@ export class NomadOperator {
   private readonly api: NomadApi;
 
   constructor(endpoint: NomadEndpoint) {
-    this.api = new NomadApi({ patience: LEADER_WITHIN, ...endpoint });
+    this.api = new NomadApi({ patience: ELECTION_TIMEOUT, ...endpoint });
   }
 
   /** Undefined when there is none of that name, or it was purged. */
   async job(id: string): Promise<RegisteredJob | undefined> {
-    const answer = await this.send(`/v1/job/${id}`);
-    return answer.status === 404 ? undefined : (this.read(answer, `job ${id}`) as RegisteredJob);
+    const response = await this.api.send(`/v1/job/${id}`);
+    return response.status === 404 ? undefined : (this.read(response, `job ${id}`) as RegisteredJob);
   }
 
-  /** @throws Refused */
+  /** @throws UnexpectedResponse with Nomad's explanation */
   async register(job: RegisteredJob): Promise<void> {
-    this.read(await this.send("/v1/jobs", "PUT", { Job: { ...job, Stop: false } }), `registering ${job.ID}`);
+    await this.call(`registering ${job.ID}`, "/v1/jobs", "PUT", { Job: { ...job, Stop: false } });
   }
 
   async deregister(id: string, purge: boolean): Promise<void> {
-    const answer = await this.send(`/v1/job/${id}?purge=${purge}`, "DELETE");
-    if (answer.status !== 404) this.read(answer, `stopping ${id}`);
+    const response = await this.api.send(`/v1/job/${id}?purge=${purge}`, { method: "DELETE" });
+    if (response.status !== 404) this.read(response, `stopping ${id}`);
   }
 
-  /** @throws Refused */
+  /** @throws UnexpectedResponse with Nomad's explanation */
   async scale(id: string, group: string, count: number): Promise<void> {
-    this.read(
-      await this.send(`/v1/job/${id}/scale`, "PUT", { Count: count, Target: { Group: group }, Message: "drill" }),
-      `scaling ${id}`,
-    );
+    await this.call(`scaling ${id}`, `/v1/job/${id}/scale`, "PUT", {
+      Count: count,
+      Target: { Group: group },
+      Message: "drill",
+    });
   }
 
   async stopAllocation(id: string): Promise<void> {
-    this.read(await this.send(`/v1/allocation/${id}/stop`, "PUT", {}), `stopping allocation ${id.slice(0, 8)}`);
+    await this.call(`stopping allocation ${id.slice(0, 8)}`, `/v1/allocation/${id}/stop`, "PUT", {});
   }
 
   /** Restarts an allocation's tasks in place. */
   async restartAllocation(id: string): Promise<void> {
-    this.read(
-      await this.send(`/v1/client/allocation/${id}/restart`, "POST", { AllTasks: true }),
-      `restarting allocation ${id.slice(0, 8)}`,
-    );
+    await this.call(`restarting allocation ${id.slice(0, 8)}`, `/v1/client/allocation/${id}/restart`, "POST", {
+      AllTasks: true,
+    });
   }
 
   /** Running allocations that their deployment has not found unhealthy. */
   async running(): Promise<readonly { readonly id: string; readonly job: string; readonly node: string }[]> {
-    const all = allocationsSchema.parse(this.read(await this.send("/v1/allocations"), "Nomad's allocations"));
+    const all = allocationsSchema.parse(await this.call("Nomad's allocations", "/v1/allocations"));
     return all
       .filter(
         ({ ClientStatus, DesiredStatus, DeploymentStatus }) =>
@@ -118,9 +92,7 @@ export class NomadOperator {
 
   /** Allocations of a job that Nomad wants to run, whether or not they do. */
   async wanted(id: string): Promise<readonly { readonly id: string; readonly runs: boolean }[]> {
-    const all = allocationsSchema.parse(
-      this.read(await this.send(`/v1/job/${id}/allocations`), `allocations of ${id}`),
-    );
+    const all = allocationsSchema.parse(await this.call(`allocations of ${id}`, `/v1/job/${id}/allocations`));
     return all
       .filter(
         ({ DesiredStatus, ClientStatus }) =>
@@ -132,50 +104,47 @@ export class NomadOperator {
       }));
   }
 
-  /** Has a periodic job run now. @returns id of the run's own job */
+  /** Runs a periodic job now. @returns the child job's ID */
   async forcePeriodic(id: string): Promise<string> {
-    const before = new Set(await this.runsOf(id));
-    this.read(await this.send(`/v1/job/${id}/periodic/force`, "POST", {}), `running ${id}`);
-    const run = (await this.runsOf(id)).find((one) => !before.has(one));
-    if (run === undefined) throw new Refused(`${id} was not run: another run of it is not over`);
+    const before = new Set(await this.listRuns(id));
+    await this.call(`running ${id}`, `/v1/job/${id}/periodic/force`, "POST", {});
+    const run = (await this.listRuns(id)).find((one) => !before.has(one));
+    if (run === undefined) throw new Error(`${id} was not run: another run of it is not over`);
     return run;
   }
 
-  private async runsOf(id: string): Promise<readonly string[]> {
+  private async listRuns(id: string): Promise<readonly string[]> {
     return stubsSchema
-      .parse(this.read(await this.send(`/v1/jobs?prefix=${encodeURIComponent(`${id}/periodic-`)}`), `runs of ${id}`))
+      .parse(await this.call(`runs of ${id}`, `/v1/jobs?prefix=${encodeURIComponent(`${id}/periodic-`)}`))
       .map(({ ID }) => ID);
   }
 
-  /** How a run of a batch job stands. */
+  /** The status of a batch job. */
   async batchStatus(id: string): Promise<"pending" | "complete" | "failed"> {
-    const job = statusSchema.parse(this.read(await this.send(`/v1/job/${encodeURIComponent(id)}`), `run ${id}`));
+    const job = statusSchema.parse(await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}`));
     if (job.Status !== "dead") return "pending";
     // Read after the job's status: by now its allocations have ended, too.
     const allocations = allocationsSchema.parse(
-      this.read(await this.send(`/v1/job/${encodeURIComponent(id)}/allocations`), `run ${id}`),
+      await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}/allocations`),
     );
     return allocations.some(({ ClientStatus }) => ClientStatus === "complete") ? "complete" : "failed";
   }
 
   /** Status of a job's newest deployment; undefined when it never had one. */
   async deployment(id: string): Promise<string | undefined> {
-    return deploymentSchema.parse(this.read(await this.send(`/v1/job/${id}/deployment`), `deployment of ${id}`) ?? null)
+    return statusSchema.nullable().parse((await this.call(`deployment of ${id}`, `/v1/job/${id}/deployment`)) ?? null)
       ?.Status;
   }
 
   /** Names of Nomad's servers by raft id, and which leads. */
   async servers(): Promise<readonly { readonly id: string; readonly name: string; readonly leader: boolean }[]> {
     return peersSchema
-      .parse(this.read(await this.send("/v1/operator/raft/configuration"), "Nomad's servers"))
+      .parse(await this.call("Nomad's servers", "/v1/operator/raft/configuration"))
       .Servers.map(({ ID, Node, Leader }) => ({ id: ID, name: Node.replace(/\.[^.]*$/, ""), leader: Leader }));
   }
 
   async transferLeadership(raftId: string): Promise<void> {
-    this.read(
-      await this.send(`/v1/operator/raft/transfer-leadership?id=${raftId}`, "PUT", {}),
-      "moving Nomad's leadership",
-    );
+    await this.call("moving Nomad's leadership", `/v1/operator/raft/transfer-leadership?id=${raftId}`, "PUT", {});
   }
 
   /** Moves everything but system jobs off a node, and lets nothing new on it. */
@@ -191,9 +160,9 @@ export class NomadOperator {
     await this.setDrain(node, { DrainSpec: null, MarkEligible: true });
   }
 
-  /** Opens nodes that a killed drill left drained or closed. @returns the names */
+  /** Makes nodes eligible that a killed drill left draining or ineligible. @returns their names */
   async openClosed(names: readonly string[]): Promise<readonly string[]> {
-    const nodes = nodesSchema.parse(this.read(await this.send("/v1/nodes?stale"), "Nomad's nodes"));
+    const nodes = nodesSchema.parse(await this.call("Nomad's nodes", "/v1/nodes?stale"));
     const closed = nodes
       .filter(
         ({ Name, Drain, SchedulingEligibility }) =>
@@ -204,34 +173,33 @@ export class NomadOperator {
     return closed;
   }
 
-  /** Lets nothing new on a node; what runs there stays. */
+  /** Marks a node ineligible; its allocations keep running. */
   async close(node: string): Promise<void> {
-    this.read(
-      await this.send(`/v1/node/${await this.nodeId(node)}/eligibility`, "PUT", { Eligibility: "ineligible" }),
-      `closing ${node}`,
-    );
+    await this.call(`closing ${node}`, `/v1/node/${await this.nodeId(node)}/eligibility`, "PUT", {
+      Eligibility: "ineligible",
+    });
   }
 
   private async setDrain(node: string, body: object): Promise<void> {
-    this.read(await this.send(`/v1/node/${await this.nodeId(node)}/drain`, "PUT", body), `draining ${node}`);
+    await this.call(`draining ${node}`, `/v1/node/${await this.nodeId(node)}/drain`, "PUT", body);
   }
 
   private async nodeId(name: string): Promise<string> {
     const node = nodesSchema
-      .parse(this.read(await this.send("/v1/nodes?stale"), "Nomad's nodes"))
+      .parse(await this.call("Nomad's nodes", "/v1/nodes?stale"))
       .find(({ Name }) => Name === name);
     if (!node) throw new Error(`Nomad knows no client ${name}; see: npm run gvfx -- lab status`);
     return node.ID;
   }
 
-  /** @throws Refused when Nomad explains why not */
-  private read(answer: HttpResponse, what: string): unknown {
-    if (answer.status === 200) return answer.text === "" ? undefined : json(answer, what);
-    if (answer.status >= 400 && answer.text.trim() !== "") throw new Refused(answer.text.trim().slice(0, 300));
-    throw new UnexpectedResponse(answer.status, what);
+  /** @throws UnexpectedResponse with Nomad's explanation */
+  private read(response: HttpResponse, what: string): unknown {
+    const explanation = response.status >= 400 && response.text.trim().slice(0, 300);
+    if (explanation) throw new UnexpectedResponse(response.status, what, explanation);
+    return parseBody(response, what);
   }
 
-  private send(path: string, method?: NomadRequest["method"], body?: unknown): Promise<HttpResponse> {
-    return this.api.send(path, { method, body });
+  private async call(what: string, path: string, method?: NomadRequest["method"], body?: unknown): Promise<unknown> {
+    return this.read(await this.api.send(path, { method, body }), what);
   }
 }

@@ -1,12 +1,13 @@
-/** Nomad's variables: listed, read, made where there is none, and locked. */
+/** Lists, reads, creates and locks Nomad variables. */
 import { z } from "zod";
 import { json, type HttpResponse } from "../http";
 import { NomadApi, type NomadEndpoint } from "./api";
+import { variableSchema } from "./schemas";
 
 export type VariableItems = Readonly<Record<string, string>>;
 
 /** Variables read at once. */
-const AT_ONCE = 8;
+const READ_CONCURRENCY = 8;
 
 export class NomadVariables {
   private readonly api: NomadApi;
@@ -17,39 +18,37 @@ export class NomadVariables {
 
   /** Paths below a folder, sorted; without one, all. */
   async list(folder?: string): Promise<string[]> {
-    const answer = await this.send("GET", `/v1/vars?prefix=${folder === undefined ? "" : `${folder}/`}`);
+    const response = await this.send("GET", `/v1/vars?prefix=${folder === undefined ? "" : `${folder}/`}`);
     return z
       .array(z.object({ Path: z.string() }))
-      .parse(json(this.well(answer, `listing ${folder ?? "its variables"}`), "Nomad's list of variables"))
+      .parse(json(this.requireSuccess(response, `listing ${folder ?? "its variables"}`), "Nomad's list of variables"))
       .map(({ Path }) => Path)
       .sort();
   }
 
   /** @throws Error also when there is none */
   async read(path: string): Promise<VariableItems> {
-    const answer = await this.send("GET", `/v1/var/${path}`);
-    return z
-      .object({ Items: z.record(z.string(), z.string()) })
-      .parse(json(this.well(answer, `reading ${path}`), "Nomad's variable")).Items;
+    const response = await this.send("GET", `/v1/var/${path}`);
+    return variableSchema.parse(json(this.requireSuccess(response, `reading ${path}`), "Nomad's variable")).Items;
   }
 
   /** In the order of the paths. */
   async readAll(paths: readonly string[]): Promise<VariableItems[]> {
     const read: VariableItems[] = [];
-    for (let at = 0; at < paths.length; at += AT_ONCE)
-      read.push(...(await Promise.all(paths.slice(at, at + AT_ONCE).map((path) => this.read(path)))));
+    for (let at = 0; at < paths.length; at += READ_CONCURRENCY)
+      read.push(...(await Promise.all(paths.slice(at, at + READ_CONCURRENCY).map((path) => this.read(path)))));
     return read;
   }
 
   async remove(path: string): Promise<void> {
-    this.well(await this.send("DELETE", `/v1/var/${path}`), `removing ${path}`);
+    this.requireSuccess(await this.send("DELETE", `/v1/var/${path}`), `removing ${path}`);
   }
 
   /** Creates a variable. @returns false when it exists already */
   async create(path: string, items: VariableItems): Promise<boolean> {
-    const answer = await this.send("PUT", `/v1/var/${path}?cas=0`, { Path: path, Items: items });
-    if (answer.status === 409) return false;
-    this.well(answer, `writing ${path}`);
+    const response = await this.send("PUT", `/v1/var/${path}?cas=0`, { Path: path, Items: items });
+    if (response.status === 409) return false;
+    this.requireSuccess(response, `writing ${path}`);
     return true;
   }
 
@@ -63,39 +62,39 @@ export class NomadVariables {
     items: VariableItems,
     { id, ttl, delay }: { readonly id: string; readonly ttl: string; readonly delay: string },
   ): Promise<boolean> {
-    const answer = await this.send("PUT", `/v1/var/${path}?lock-acquire`, {
+    const response = await this.send("PUT", `/v1/var/${path}?lock-acquire`, {
       Path: path,
       Items: items,
       Lock: { ID: id, TTL: ttl, LockDelay: delay },
     });
-    // The lock may be this holder's own, if an earlier answer was lost.
-    if (answer.status === 409) return this.renew(path, id);
-    this.well(answer, `taking the lock ${path}`);
+    // The lock may be this holder's own, if an earlier response was lost.
+    if (response.status === 409) return this.renew(path, id);
+    this.requireSuccess(response, `taking the lock ${path}`);
     return true;
   }
 
   /** @returns whether the lock is still that one */
   async renew(path: string, id: string): Promise<boolean> {
-    return this.lockStands("lock-renew", path, id);
+    return this.updateLock("lock-renew", path, id);
   }
 
   /** Leaves the items as they are. @returns whether the lock was that one */
   async release(path: string, id: string): Promise<boolean> {
-    return this.lockStands("lock-release", path, id);
+    return this.updateLock("lock-release", path, id);
   }
 
-  private async lockStands(operation: string, path: string, id: string): Promise<boolean> {
+  private async updateLock(operation: string, path: string, id: string): Promise<boolean> {
     // Without items: Nomad refuses a release that has any.
-    const answer = await this.send("PUT", `/v1/var/${path}?${operation}`, { Path: path, Lock: { ID: id } });
-    if (answer.status === 409 || answer.status === 404) return false;
-    this.well(answer, `the lock ${path}`);
+    const response = await this.send("PUT", `/v1/var/${path}?${operation}`, { Path: path, Lock: { ID: id } });
+    if (response.status === 409 || response.status === 404) return false;
+    this.requireSuccess(response, `the lock ${path}`);
     return true;
   }
 
-  private well(answer: HttpResponse, what: string): HttpResponse {
-    if (answer.status === 200 || answer.status === 204) return answer;
+  private requireSuccess(response: HttpResponse, what: string): HttpResponse {
+    if (response.status === 200 || response.status === 204) return response;
     throw new Error(
-      `Nomad answered ${answer.status} to ${what}${answer.status === 403 ? ": the token may not; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
+      `Nomad answered ${response.status} to ${what}${response.status === 403 ? ": the token may not; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
     );
   }
 

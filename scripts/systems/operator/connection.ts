@@ -1,4 +1,4 @@
-/** An operator's door: over the tailnet, by credentials in variables. */
+/** Connects over the tailnet, with credentials from environment variables. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { authorityOf } from "../../../environments/files";
@@ -8,7 +8,7 @@ import { gvfxFor } from "../../command/invocation";
 import { MissingCredential, readCredentials } from "../credentials";
 import type { Variables } from "../../command/io";
 import { NOMAD_TOKENS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
-import { json, request, UnexpectedResponse } from "../http";
+import { request, requireJson } from "../http";
 import { findMachine } from "../machines";
 import { operatorProbeHosts } from "./probe-hosts";
 import { VaultClient } from "../vault";
@@ -27,11 +27,11 @@ export function connectAsOperator(
     variables,
     credentials,
     identityFile: () => undefined,
-    nomad: (holder) => ({
+    nomad: (role) => ({
       addresses: nomadAddresses(env),
       namespace: env.nomad.namespace,
-      token: nomadToken(env, holder, variables),
-      transport: { ca: nomadAuthority(env, variables, readFile) },
+      token: nomadToken(env, role, variables),
+      transport: { ca: readNomadCa(env, variables, readFile) },
     }),
     consul: ((who) => {
       const { consulToken: token, consulCa: ca } = credentials();
@@ -46,25 +46,24 @@ export function connectAsOperator(
         caVariable: "CONSUL_CACERT",
       } as ConsulEndpoint;
     }) as Connection["consul"],
-    vault(may, transport) {
+    vault(purpose, transport) {
       const { vaultToken, vaultCa } = credentials();
       if (!vaultToken)
         throw new MissingCredential(
-          `VAULT_TOKEN is not set: export a token that may ${may}, and VAULT_CACERT (PEM file) where Vault's certificate is of an own authority`,
+          `VAULT_TOKEN is not set: export a token that may ${purpose}, and VAULT_CACERT (PEM file) where Vault's certificate is of an own authority`,
         );
       return new VaultClient(env.vault.operatorAddress ?? env.vault.address, { ca: vaultCa, ...transport }, vaultToken);
     },
     machine: (name) => findMachine(env, name),
-    urls: (_what, places) => places.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
+    urls: (_what, services) => services.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
     reach: (address) => address,
     probeHosts: () => operatorProbeHosts(env),
     async workerState({ address, port }) {
-      const answer = await request(`http://${address}:${port}/state`, {
+      const response = await request(`http://${address}:${port}/state`, {
         connectTimeout: STATE_TIMEOUT,
         answerTimeout: STATE_TIMEOUT,
       });
-      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, "the worker's /state");
-      return json(answer, "the worker's /state");
+      return requireJson(response, "the worker's /state");
     },
   };
 }
@@ -80,20 +79,20 @@ function nomadAddresses({ nomad, nodes }: Environment): string[] {
   return [...new Set([nomad.address.replace(/\/$/, ""), ...each])];
 }
 
-function nomadToken(env: Environment, holder: NomadRole, variables: Variables): string {
+function nomadToken(env: Environment, role: NomadRole, variables: Variables): string {
   const token = variables.NOMAD_TOKEN?.trim();
   if (token) return token;
-  const { stack, output: name } = NOMAD_TOKENS[holder];
+  const { stack, output: name } = NOMAD_TOKENS[role];
   throw new MissingCredential(
-    `NOMAD_TOKEN is not set; the ${holder.replace("-", " ")}'s suffices: export NOMAD_TOKEN="$(${output(env, stack, name)})"`,
+    `NOMAD_TOKEN is not set; the ${role.replace("-", " ")}'s suffices: export NOMAD_TOKEN="$(${output(env, stack, name)})"`,
   );
 }
 
 /** The environment's own file comes first: it is committed, and says the same to everybody. */
-function nomadAuthority(env: Environment, variables: Variables, readFile: (path: string) => string): string {
+function readNomadCa(env: Environment, variables: Variables, readFile: (path: string) => string): string {
   const file = variables.NOMAD_CACERT?.trim();
-  const authority = authorityOf(env) ?? (file ? readFile(file) : undefined);
-  if (authority) return authority;
+  const ca = authorityOf(env) ?? (file ? readFile(file) : undefined);
+  if (ca) return ca;
   throw new MissingCredential(
     `the authority of Nomad's certificates is not known: ` +
       `write ${env.nomad.authorityFile} by ${gvfxFor(env.name)} authority, ` +
@@ -101,7 +100,7 @@ function nomadAuthority(env: Environment, variables: Variables, readFile: (path:
   );
 }
 
-/** An operator's own way to Consul, a tunnel say, is the only one then. Consul's programs take it without a scheme too. */
+/** CONSUL_HTTP_ADDR, for example a tunnel, replaces all other addresses. As in Consul's CLI, the scheme is optional. */
 function consulAddresses({ consul }: Environment, variables: Variables): string[] {
   const given = variables.CONSUL_HTTP_ADDR?.trim();
   if (given) {

@@ -1,4 +1,4 @@
-/** What helps an operator, as it is typed. */
+/** Suggested commands for a real environment. */
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import { evaluationCommand, stopCommand } from "../nomad/dead-allocations";

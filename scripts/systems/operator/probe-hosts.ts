@@ -1,4 +1,4 @@
-/** Where an operator may look from on the tailnet: the machine that this runs on, and those that one may log in to. */
+/** Probe hosts for an operator: this machine, and those that accept the operator's SSH login. */
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { Environment } from "../../../environments/schema";

@@ -1,4 +1,4 @@
-/** With what Terraform logs in when it plans or deploys a stack. */
+/** Terraform's credentials for planning or deploying a stack. */
 import type { Environment } from "../../../environments/schema";
 import { terraformToken } from "../terraform/token";
 import { stackOutputs } from "../lab/credentials";
@@ -15,7 +15,7 @@ const NOMAD_TOKENS: Readonly<Record<string, string>> = {
 
 /**
  * A stack says where its cluster is. The same by a variable, which gvfx's other commands are given, would be taken
- * instead, and NOMAD_CACERT is refused beside the stack's own authority ("ca_pem conflicts with ca_file").
+ * instead, and NOMAD_CACERT is refused beside the stack's own CA ("ca_pem conflicts with ca_file").
  */
 const OPERATOR: Variables = {
   CHECKPOINT_DISABLE: "1",
@@ -25,7 +25,7 @@ const OPERATOR: Variables = {
   NOMAD_NAMESPACE: undefined,
 };
 
-/** An operator's credentials are those of this process; a Nomad token that is not among them is foundation's, where its state is at hand. */
+/** An operator's credentials are those of this process; a Nomad token that is not among them is foundation's, where its state is available. */
 export function operatorVariables(env: Environment, stack: string): Variables {
   return {
     ...OPERATOR,

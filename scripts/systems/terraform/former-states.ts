@@ -1,7 +1,7 @@
 /** States that an environment kept in files before HCP Terraform. While one is there, its workspace must not begin empty: everything would be made a second time. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { rememberedBackend } from "../../../constructs/state/initialization";
 import { ProblemError } from "../../../contracts/problem";
 import { STACK_IDS } from "../../../contracts/stacks";
@@ -21,7 +21,10 @@ export interface FormerState {
 export const MOVED = ".moved";
 
 const localSchema = z.object({ type: z.literal("local"), config: z.object({ path: z.string() }) });
-const heldSchema = z.object({ resources: z.array(z.unknown()).length(0), outputs: z.object({}).strict().optional() });
+const emptyStateSchema = z.object({
+  resources: z.array(z.unknown()).length(0),
+  outputs: z.object({}).strict().optional(),
+});
 
 /** Folders that may have a stack's former state: the one that Terraform remembers, and the one that this repository's environments have. */
 function foldersOf(env: Environment, stack: string): string[] {
@@ -31,20 +34,20 @@ function foldersOf(env: Environment, stack: string): string[] {
   return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
 }
 
-/** @param folder where else to look. @default nowhere */
+/** @param folder where else to search. @default nowhere */
 export function formerStates(env: Environment, folder?: string): FormerState[] {
   return STACK_IDS.flatMap((stack) => {
     const files = [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)].map((at) =>
       join(at, `${stack}.tfstate`),
     );
     const file = files.find(
-      (path) => existsSync(path) && !heldSchema.safeParse(parseJson(readFileSync(path, "utf8"))).success,
+      (path) => existsSync(path) && !emptyStateSchema.safeParse(parseJson(readFileSync(path, "utf8"))).success,
     );
     return file === undefined ? [] : [{ stack, file }];
   });
 }
 
-/** What Terraform and a move have left of former states: copies, with every secret that was in them. @param folder where else to look. @default nowhere */
+/** What Terraform and a move have left of former states: copies, with every secret that was in them. @param folder where else to search. @default nowhere */
 export function leftFiles(env: Environment, folder?: string): string[] {
   const copies = STACK_IDS.flatMap((stack) =>
     [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)]
@@ -59,7 +62,7 @@ export function leftFiles(env: Environment, folder?: string): string[] {
 }
 
 /**
- * @param stack the only one to look at. @default all
+ * @param stack the only one to check. @default all
  * @throws Error that names the command by which states are moved
  */
 export function requireExistingState(env: Environment, stack?: string): void {

@@ -1,4 +1,4 @@
-/** Nomad as a deploy sees it: with the token and the authority that the deploy itself has. */
+/** Nomad as a deploy sees it: with the token and the CA that the deploy itself has. */
 import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
@@ -8,7 +8,7 @@ import { stackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
-/** @returns undefined where neither a token nor the authority is at hand: then Terraform alone tells how a deploy goes */
+/** @returns undefined where neither a token nor the CA is available: then Terraform alone tells how a deploy goes */
 export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
   const token = { ...process.env, ...stackVariables(env, stack) }.NOMAD_TOKEN;
   const ca = findNomadCa(env);
@@ -24,7 +24,7 @@ function findNomadCa(env: Environment): string | undefined {
 }
 
 /**
- * What a failed apply died of. The provider says that a deployment failed; Nomad knows why.
+ * Adds the cause to a failed apply. The provider only reports that a deployment failed; Nomad knows why.
  * @param began milliseconds since 1970; an older deployment is another deploy's
  */
 export async function explainApplyError(

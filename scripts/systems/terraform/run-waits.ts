@@ -1,7 +1,7 @@
-/** A run in HCP Terraform that waits may wait without end, and Terraform says so where nobody looks: its output is kept while it plans. */
+/** Reports why an HCP Terraform run is waiting. It may wait forever, and Terraform's output is hidden during a plan. */
 
-/** By what Terraform says: why a run waits, and what an operator can do. The first "to start" comes with every run. */
-const WAITS: readonly (readonly [said: RegExp, why: string])[] = [
+/** Terraform's message, with its cause and fix. Every run prints the first "to start". */
+const WAITS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^Waiting for the manually locked workspace/, "the workspace is locked; unlock it there, when nothing needs it"],
   [
     /^Waiting for \d+ run\(s\) to finish before being queued/,
@@ -16,16 +16,16 @@ const WAITS: readonly (readonly [said: RegExp, why: string])[] = [
   [/^\d+ tasks still pending/, "tasks that the organization has put before it have not ended"],
 ];
 
-/** @returns what takes each line that Terraform says, and tells what a run waits for */
-export function reportRunWaits(stack: string, tell: (line: string) => void): (line: string) => void {
+/** @returns a handler for Terraform's output lines that logs what the run is waiting for */
+export function reportRunWaits(stack: string, log: (line: string) => void): (line: string) => void {
   let run = "";
   return (line) => {
     run = /^https:\/\/\S+\/runs\/run-\S+$/.exec(line)?.[0] ?? run;
-    const why = WAITS.find(([said]) => said.test(line))?.[1];
+    const reason = WAITS.find(([pattern]) => pattern.test(line))?.[1];
     const elapsed = /\((\S+) elapsed\)/.exec(line)?.[1];
-    if (why !== undefined)
-      tell(
-        `${stack} waits in HCP Terraform${elapsed === undefined ? "" : ` for ${elapsed}`}: ${why}${run && `: ${run}`}`,
+    if (reason !== undefined)
+      log(
+        `${stack} waits in HCP Terraform${elapsed === undefined ? "" : ` for ${elapsed}`}: ${reason}${run && `: ${run}`}`,
       );
   };
 }

@@ -14,7 +14,7 @@ export const PLAN = ["plan", "-detailed-exitcode", "-input=false", "-no-color", 
 export const APPLY = ["apply", "-auto-approve", "-input=false", "-no-color"] as const;
 
 export interface ApplyOptions {
-  /** Addresses of resources that are destroyed and made anew, as if they were tainted. @default none */
+  /** Addresses of resources that are destroyed and recreated, as if they were tainted. @default none */
   readonly replace?: readonly string[];
   /** Addresses of the only resources to deploy, with what they need. @default all */
   readonly targets?: readonly string[];
@@ -28,7 +28,7 @@ export function applyArguments({ replace = [], targets = [] }: ApplyOptions): st
 /** Status of a plan that would change something. */
 export const CHANGES = 2;
 
-/** Initializes where the stack asks for other providers or another state than before. @param folder of the stack */
+/** Initializes where the stack requires other providers or another state than before. @param folder of the stack */
 export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
   const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };
   const wanted = createHash("sha256").update(JSON.stringify(terraform)).digest("hex");

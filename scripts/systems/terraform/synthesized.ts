@@ -1,4 +1,4 @@
-/** The synthesized stacks of an environment, in its output folder: written anew only when what goes into them has changed. */
+/** The synthesized stacks of an environment, in its output folder: rewritten only when what goes into them has changed. */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

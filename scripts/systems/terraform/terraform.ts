@@ -35,7 +35,7 @@ export type Deployer = Pick<
 >;
 
 export class Terraform {
-  /** For sentences: how a person types gvfx for the environment. */
+  /** For messages: how a person types gvfx for the environment. */
   readonly gvfx: string;
 
   constructor(private readonly env: Environment) {
@@ -46,7 +46,7 @@ export class Terraform {
     return join(outputFolder(this.env.name), "stacks", stack);
   }
 
-  /** For sentences: how a person runs Terraform in the stack. */
+  /** For messages: how a person runs Terraform in the stack. */
   commandIn(stack: AnyStackId): string {
     return `terraform -chdir=${this.folder(stack)}`;
   }
@@ -68,7 +68,7 @@ export class Terraform {
       .sort();
   }
 
-  /** Downloads or links providers; nothing to do while the stack asks for the same ones. */
+  /** Downloads or links providers; nothing to do while the stack requires the same ones. */
   async init(stack: AnyStackId): Promise<void> {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
@@ -83,7 +83,7 @@ export class Terraform {
     await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
   }
 
-  /** Runs a command that changes nothing. Its answer is in no log: it may be a secret output. */
+  /** Runs a read-only command. Its output is not logged: it may hold secrets. */
   async ask(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<RunResult> {
     await this.init(stack);
     return this.terraform(stack, args, { accept });
@@ -119,7 +119,7 @@ export class Terraform {
     await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_WAIT, resolve(file)], options);
   }
 
-  /** Deploys without a look at the plan, for commands that know what they change. */
+  /** Applies without a plan review, for commands that know what they change. */
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
     // An interrupt waits until the apply is done: a resource that is being replaced is gone in between.

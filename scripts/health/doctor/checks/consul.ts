@@ -1,7 +1,7 @@
 /** Checks of the existing Consul. */
 import { kvPaths } from "../../../../contracts/kv";
 import type { Environment } from "../../../../environments/schema";
-import type { ConsulServer } from "../../../systems/consul/client";
+import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
@@ -63,7 +63,7 @@ function service({ env, credentials }: DoctorContext): Service {
     address,
     caVariable: "CONSUL_CACERT",
     caGiven: credentials.consulCa !== undefined,
-    look: `curl ${address}/v1/status/leader`,
+    look: consulCurlHint(address),
   };
 }
 

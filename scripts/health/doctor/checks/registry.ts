@@ -1,6 +1,6 @@
 /** Checks of the image registry, from this machine; the nodes' own credentials are checks of the nodes. */
 import type { Environment } from "../../../../environments/schema";
-import type { PullVerdict } from "../../../systems/registry";
+import { registryCurlHint, type PullVerdict } from "../../../systems/registry";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
@@ -15,7 +15,7 @@ export function registryChecks(env: Environment): Check[] {
     address: `https://${host}`,
     caVariable: "REGISTRY_CACERT",
     caGiven: registryCa !== undefined,
-    look: `curl -i https://${host}/v2/`,
+    look: registryCurlHint(host),
   });
   const check = (
     id: string,

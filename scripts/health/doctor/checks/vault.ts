@@ -2,7 +2,7 @@
 import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
-import type { VaultHealth, VaultMount } from "../../../systems/vault";
+import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
@@ -110,7 +110,7 @@ function service({ env, credentials }: DoctorContext, server?: string): Service 
     address,
     caVariable: "VAULT_CACERT",
     caGiven: credentials.vaultCa !== undefined,
-    look: `curl ${address}/v1/sys/health`,
+    look: vaultCurlHint(address),
   };
 }
 

@@ -4,13 +4,14 @@ import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
+import { VULTR_API, VULTR_CURL_HINTS } from "../../../systems/vultr";
 
 type VultrEnvironment = Extract<Environment["vultr"], { enabled: true }>;
 const SERVICE = {
   public: true,
   name: "Vultr's API",
-  address: "https://api.vultr.com",
-  look: "curl https://api.vultr.com/v2/regions",
+  address: VULTR_API,
+  look: VULTR_CURL_HINTS.regions,
 };
 const KEY = "VULTR_API_KEY";
 
@@ -49,7 +50,7 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
     ? pass("can be ordered")
     : fail(
         `${plan} cannot be ordered in ${region} now`,
-        `Choose another vultr.plan or vultr.region: curl ${SERVICE.address}/v2/regions/${region}/availability`,
+        `Choose another vultr.plan or vultr.region: ${VULTR_CURL_HINTS.plans(region)}`,
       );
 }
 
@@ -60,7 +61,7 @@ export function systemOutcome(wanted: string, offered: readonly string[]): Outco
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");
   return fail(
     `${found === 0 ? "none" : `${found} systems`} with the name "${wanted}"`,
-    `Set vultr.os in the environment file to a name that Vultr lists once${similar ? `: ${similar}` : `: curl ${SERVICE.address}/v2/os`}`,
+    `Set vultr.os in the environment file to a name that Vultr lists once: ${similar || VULTR_CURL_HINTS.operatingSystems}`,
   );
 }
 

@@ -1,9 +1,9 @@
 /** What a cutover needs beyond the checks of `gvfx doctor`: a Nomad with a leader and every node ready, and a legacy host that answers. */
-import { z } from "zod";
 import type { NomadApi } from "../../../systems/nomad/api";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Checked } from "../../../health/acceptance/result";
 import type { Legacy } from "../world";
+import type { ClientNode } from "../../../systems/nomad/schemas";
 
 export interface PreflightOptions {
   readonly nomad: NomadApi;
@@ -16,8 +16,6 @@ export interface PreflightOptions {
   /** Command with which an operator looks at the legacy host. */
   readonly seeLegacy: string;
 }
-
-const nodesSchema = z.array(z.object({ Name: z.string(), Status: z.string(), SchedulingEligibility: z.string() }));
 
 export async function preflightChecks({
   nomad,
@@ -34,22 +32,14 @@ export async function preflightChecks({
       id: "nomad-quorum",
       title: "Nomad: quorum",
       outcome: await judged(
-        async () =>
-          quorum(
-            z.string().parse(await nomad.read("/v1/status/leader", "Nomad's leader")),
-            z.array(z.string()).parse(await nomad.read("/v1/status/peers", "Nomad's servers")),
-            servers,
-          ),
+        async () => quorum(await nomad.leader(), await nomad.peers(), servers),
         "see docs/runbooks/quorum-loss.md",
       ),
     },
     {
       id: "nomad-nodes",
       title: "Nomad: both app nodes are ready",
-      outcome: await judged(
-        async () => nodes(nodesSchema.parse(await nomad.read("/v1/nodes", "Nomad's nodes")), appNodes),
-        "see docs/runbooks/node-loss.md",
-      ),
+      outcome: await judged(async () => nodes(await nomad.nodes(), appNodes), "see docs/runbooks/node-loss.md"),
     },
     {
       id: "legacy",
@@ -93,7 +83,7 @@ function quorum(leader: string, peers: readonly string[], servers: number): Outc
       );
 }
 
-function nodes(all: z.output<typeof nodesSchema>, wanted: readonly string[]): Outcome {
+function nodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
   const problems = wanted.flatMap((name) => {
     const node = all.find(({ Name }) => Name === name);
     if (!node) return [`${name} is not known`];

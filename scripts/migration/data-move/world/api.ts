@@ -1,4 +1,4 @@
-/** The app's API on the legacy host, as far as a move asks it. */
+/** Client for the app's trading controls on the legacy host. */
 import { z } from "zod";
 import { LONGEST_CALL } from "../../../../contracts/http";
 import { ProblemError } from "../../../../contracts/problem";
@@ -6,9 +6,10 @@ import { Duration } from "../../../../contracts/units";
 import { request, UnexpectedResponse, type HttpResponse } from "../../../systems/http";
 import { parseJson } from "../../../command/json";
 import { TradingImpossible, type KillSwitch, type LegacyApi } from "../world";
+import { requestApp } from "../../../systems/app/request";
 
 /** The app reads its store within OPS_READ_TIMEOUT_MS, 4 s. */
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** What the app answers as its configuration when its store fails (backend/src/api/routes/agent.ts). */
 const FALLBACK_ID = "local-fallback";
 /** The states of a trade whose order may still change at the exchange. */
@@ -26,36 +27,25 @@ const tradesSchema = z.object({
 
 /**
  * @param address without a slash at its end
- * @param token API_TOKEN, undefined where the app has none; asked for once it is needed
+ * @param token API_TOKEN, undefined where the app has none; requested once it is needed
  */
 export function legacyApi(address: string, token: () => Promise<string | undefined>, signal?: AbortSignal): LegacyApi {
   const send = async (
     method: "GET" | "POST",
     path: string,
-    { body, answerTimeout = ANSWER_TIMEOUT }: { readonly body?: object; readonly answerTimeout?: Duration } = {},
+    { body, answerTimeout = RESPONSE_TIMEOUT }: { readonly body?: object; readonly answerTimeout?: Duration } = {},
   ): Promise<HttpResponse> => {
-    const bearer = await token();
-    return request(`${address}${path}`, {
-      method,
-      signal,
-      answerTimeout,
-      headers: {
-        "content-type": "application/json",
-        "x-ops-role": "operator",
-        "x-actor": "gvfx-data-move",
-        ...(bearer ? { authorization: `Bearer ${bearer}` } : {}),
-      },
-      ...(body ? { body: JSON.stringify(body) } : {}),
-    });
+    const headers = { "content-type": "application/json", "x-ops-role": "operator", "x-actor": "gvfx-data-move" };
+    return requestApp(`${address}${path}`, { method, token: await token(), headers, body, signal, answerTimeout });
   };
-  const must = <T>(answer: HttpResponse, schema: z.ZodType<T>, what: string): T => {
-    if (answer.status === 401)
+  const parseResponse = <T>(response: HttpResponse, schema: z.ZodType<T>, what: string): T => {
+    if (response.status === 401)
       throw new Error(
         `the legacy API refuses the API_TOKEN of its own env files (status 401): it runs with another one; restart it, and repeat`,
       );
-    if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    const read = schema.safeParse(parseJson(answer.text));
-    if (!read.success) throw new UnexpectedResponse(answer.status, `${what} (in a form that is not known)`);
+    if (response.status !== 200) throw new UnexpectedResponse(response.status, what);
+    const read = schema.safeParse(parseJson(response.text));
+    if (!read.success) throw new UnexpectedResponse(response.status, `${what} (in a form that is not known)`);
     return read.data;
   };
   return {
@@ -68,19 +58,19 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
       if (status !== 200) throw new UnexpectedResponse(status, "the legacy API's /health");
     },
     async agents() {
-      const answer = await send("GET", "/agents");
-      if (answer.status === 500) throw new TradingImpossible("GET /agents answers with status 500");
-      return must(answer, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
+      const response = await send("GET", "/agents");
+      if (response.status === 500) throw new TradingImpossible("GET /agents answers with status 500");
+      return parseResponse(response, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
     },
     async killSwitch(): Promise<KillSwitch> {
-      const config = must(await send("GET", "/agent/config"), configSchema, "the legacy API's /agent/config");
+      const config = parseResponse(await send("GET", "/agent/config"), configSchema, "the legacy API's /agent/config");
       if (config.id === FALLBACK_ID)
         throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_ID}"`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {
       const what = `the kill switch of ${agent}`;
-      const now = must(
+      const now = parseResponse(
         await send("POST", `/agents/${encodeURIComponent(agent)}/kill-switch`, {
           body: { enabled, ...(reason === null ? {} : { reason }) },
         }),
@@ -96,7 +86,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
     },
     // Asks the exchange for every open execution, one after the other.
     reconcile: async () =>
-      must(
+      parseResponse(
         await send("POST", "/ops/trading/reconcile", { answerTimeout: LONGEST_CALL }),
         reconcileSchema,
         "the legacy API's /ops/trading/reconcile",
@@ -106,7 +96,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
         await Promise.all(
           OPEN.map(
             async (status) =>
-              must(
+              parseResponse(
                 await send("GET", `/trades?status=${status}&page_size=100`),
                 tradesSchema,
                 "the legacy API's /trades",

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { World } from "../world";
 import { FUNCTIONS, inCheckout } from "../../../systems/legacy/shell";
+import { functionUrl } from "../../../systems/convex/functions";
 
 /** The same question as ConvexInstance.imports asks. */
 const QUESTION = JSON.stringify({ path: "_system/cli/queryImport:list", args: [{}], format: "convex_encoded_json" });
@@ -45,7 +46,7 @@ export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions):
 function askScript(url: string, key: string): string {
   return `${FUNCTIONS}
 answer=$(curl -sS -m ${WITHIN_SECONDS} -w '\\n%{http_code}' -K - <<'GVFX_END_OF_CURL'
-url = ${inCurl(`${url}/api/query`)}
+url = ${inCurl(functionUrl(url, "query"))}
 header = "content-type: application/json"
 header = ${inCurl(`authorization: Convex ${key}`)}
 data = ${inCurl(QUESTION)}

@@ -1,8 +1,7 @@
 /** The cutover's keys in Consul: who trades, where users land, and the evidence of this gate. */
 import type { KvPaths } from "../../../../contracts/kv";
 import { ConsulKv } from "../../../systems/consul/kv";
-import { consulServers } from "../../../systems/consul/servers";
-import { UnexpectedResponse, type TransportOptions } from "../../../systems/http";
+import type { TransportOptions } from "../../../systems/http";
 import type { Evidence, Keys } from "../world";
 
 /** As constructs/cutover/evidence.ts names it. */
@@ -17,7 +16,6 @@ export function consulKeys(
 ): Omit<Keys, "hold" | "end"> {
   const [verdictKey, recordKey] = [`${paths.evidence}/${GATE}`, `${paths.evidence}/${GATE}.record`];
   const kv = new ConsulKv(addresses, token, transport);
-  const send = consulServers(addresses, token, transport);
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
   return {
     async owners() {
@@ -28,20 +26,7 @@ export function consulKeys(
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },
-    async setEvidence({ verdict, record }) {
-      // Both or neither: a verdict must not stand beside another move's record.
-      const operations = [[verdictKey, verdict] as const, [recordKey, record] as const].map(([Key, value]) => ({
-        KV:
-          value === undefined
-            ? { Verb: "delete", Key }
-            : { Verb: "set", Key, Value: Buffer.from(value).toString("base64") },
-      }));
-      const answer = await send("PUT", "/v1/txn", JSON.stringify(operations));
-      if (answer.status === 403)
-        throw new Error(
-          `the token may not write Consul's keys below ${paths.evidence}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
-        );
-      if (answer.status !== 200) throw new UnexpectedResponse(answer.status, `Consul's transaction on ${verdictKey}`);
-    },
+    // Both or neither: a verdict must not stand beside another move's record.
+    setEvidence: ({ verdict, record }) => kv.writeAll(paths.evidence, { [GATE]: verdict, [`${GATE}.record`]: record }),
   };
 }

@@ -1,0 +1,29 @@
+/** Requests to the app's API, frontend and RL service. */
+import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { request, type HttpResponse, type RequestOptions } from "../http";
+import type { Side } from "../sides";
+
+/** The frontend proxies paths below this prefix to the API, and adds the token. */
+export const FRONTEND_PROXY = "/api/backend";
+
+interface AppRequest extends Omit<RequestOptions, "body"> {
+  /** API_TOKEN. @default none */
+  readonly token?: string;
+  /** Makes the gateway route a read to this side. @default the side that has the traffic */
+  readonly side?: Side;
+  /** Sent as JSON in a POST. */
+  readonly body?: object;
+}
+
+export function requestApp(url: string, { token, side, body, ...options }: AppRequest): Promise<HttpResponse> {
+  return request(url, {
+    ...(body && { method: "POST", body: JSON.stringify(body) }),
+    ...options,
+    headers: {
+      ...(body && { "content-type": "application/json" }),
+      ...options.headers,
+      ...(side && { [SIDE_HEADER]: side }),
+      ...(token && { authorization: `Bearer ${token}` }),
+    },
+  });
+}

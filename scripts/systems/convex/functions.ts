@@ -1,0 +1,28 @@
+/** The request that calls a Convex function. */
+import { request, type HttpResponse, type TransportOptions } from "../http";
+
+export type FunctionKind = "query" | "mutation" | "action";
+
+interface CallOptions extends TransportOptions {
+  readonly adminKey?: string;
+  /** Encoding of the arguments and the result. @default "json" */
+  readonly format?: "json" | "convex_encoded_json";
+}
+
+export const functionUrl = (address: string, kind: FunctionKind): string => `${address}/api/${kind}`;
+
+/** Sends the call once. @param path of the function, such as "data:query" */
+export function callFunction(
+  address: string,
+  kind: FunctionKind,
+  path: string,
+  args: object,
+  { adminKey, format = "json", ...transport }: CallOptions,
+): Promise<HttpResponse> {
+  return request(functionUrl(address, kind), {
+    ...transport,
+    method: "POST",
+    headers: { "content-type": "application/json", ...(adminKey ? { authorization: `Convex ${adminKey}` } : {}) },
+    body: JSON.stringify({ path, args, format }),
+  });
+}

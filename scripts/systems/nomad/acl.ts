@@ -1,0 +1,32 @@
+/** Nomad's ACL tokens. */
+import { z } from "zod";
+import { requireJson, requireOk, type HttpResponse } from "../http";
+import { NomadApi } from "./api";
+
+const selfSchema = z.object({ AccessorID: z.string(), Type: z.string() });
+const tokensSchema = z.array(selfSchema.extend({ Name: z.string() }));
+/** The name that Nomad gives to the token of a bootstrap (nomad/acl_endpoint.go). */
+const BOOTSTRAP_TOKEN = "Bootstrap Token";
+
+export class NomadAcl extends NomadApi {
+  async hasManagementToken(): Promise<boolean> {
+    const response = await this.send("/v1/acl/token/self");
+    return response.status !== 403 && selfSchema.parse(requireJson(response, "Nomad's token")).Type === "management";
+  }
+
+  /** With status 200, the body is a new management token; otherwise it names the reset index. */
+  bootstrap(): Promise<HttpResponse> {
+    return this.send("/v1/acl/bootstrap", { method: "POST", body: {} });
+  }
+
+  /** Deletes every bootstrap token except this client's. @returns how many were deleted */
+  async deleteOtherBootstrapTokens(): Promise<number> {
+    const own = selfSchema.parse(requireJson(await this.send("/v1/acl/token/self"), "Nomad's token")).AccessorID;
+    const others = tokensSchema
+      .parse(requireJson(await this.send("/v1/acl/tokens"), "Nomad's tokens"))
+      .filter(({ AccessorID, Name, Type }) => Type === "management" && Name === BOOTSTRAP_TOKEN && AccessorID !== own);
+    for (const { AccessorID: id } of others)
+      requireOk(await this.send(`/v1/acl/token/${id}`, { method: "DELETE" }), `removing the management token ${id}`);
+    return others.length;
+  }
+}
