@@ -75,9 +75,9 @@ test("a data move of the release is known by what it wrote", async () => {
 
 test("a cutover that wrote no claim is known by its ledger", async () => {
   const claim = { kind: "cutover", id: "cutover", by: "a@b", since: "2026-01-01T12:00:00.000Z", run: "l", beat: null };
-  const unwritten = async () => claim as never;
-  await expect(claimsIn(kv, "ben@desk", { unwritten }).take("give-nomad")).rejects.toThrow("a@b");
-  await claimsIn(kv, "ben@desk", { unwritten }).take("roll-back", "cutover");
+  const readImplied = async () => claim as never;
+  await expect(claimsIn(kv, "ben@desk", { readImplied }).take("give-nomad")).rejects.toThrow("a@b");
+  await claimsIn(kv, "ben@desk", { readImplied }).take("roll-back", "cutover");
 });
 
 test("the removal of a claim ends the procedure that relies on it", async () => {

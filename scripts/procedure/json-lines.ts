@@ -1,4 +1,4 @@
-/** Append-only JSON lines, each on the disk before the caller goes on. */
+/** Append-only JSON lines, each on the disk before the caller continues. */
 import { closeSync, existsSync, fsyncSync, ftruncateSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseJson } from "../command/json";

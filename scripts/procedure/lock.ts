@@ -1,4 +1,4 @@
-/** Keeps a second process of this machine away. */
+/** A lock file that excludes a second process on this machine. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
@@ -16,7 +16,7 @@ export function isAlive(pid: number): boolean {
 /**
  * @param path of the file that names the process
  * @param busy the message when a live process has the lock
- * @returns a function that ends the lock
+ * @returns a function that releases the lock
  */
 export function lockFile(path: string, busy: (pid: number) => string): () => void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });

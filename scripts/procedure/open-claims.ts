@@ -9,7 +9,7 @@ import { promptLine } from "../command/terminal";
 import { ConsulKv } from "../systems/consul/kv";
 import type { Connection } from "../systems/connection";
 import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim } from "./claims";
-import { withLocks } from "./lock-lifetime";
+import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 let readImpliedClaim: ClaimReader | undefined;
@@ -21,15 +21,19 @@ export function setImpliedClaimReader(reader: ClaimReader): void {
 
 /** @throws MissingCredential, or Error when a lab is not up */
 export function openClaims(connection: Connection, say?: (line: string) => void): Claims {
-  return new Claims({ ...optionsOf(connection), say, unwritten: async () => readImpliedClaim?.(connection, say) });
+  return new Claims({
+    ...createOptions(connection),
+    say,
+    readImplied: async () => readImpliedClaim?.(connection, say),
+  });
 }
 
-/** Without the cutover's ledger, which needs Nomad and can only add a resting claim. */
+/** Without the cutover's ledger, which needs Nomad and can only add a suspended claim. */
 export function openStoredClaims(connection: Connection, say?: (line: string) => void): Claims {
-  return new Claims({ ...optionsOf(connection), say });
+  return new Claims({ ...createOptions(connection), say });
 }
 
-function optionsOf(connection: Connection): ClaimsOptions {
+function createOptions(connection: Connection): ClaimsOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
@@ -74,10 +78,10 @@ export function claimForDeploy(task: ClaimContext, stacks: readonly string[]): P
 export async function withClaim<T>(
   task: ClaimContext,
   kind: ClaimKind,
-  work: (signal: AbortSignal, held: HeldClaim | undefined) => Promise<T>,
+  work: (signal: AbortSignal, claim: ActiveClaim | undefined) => Promise<T>,
 ): Promise<T> {
   const locks = { claim: () => claimOrConfirm(task, kind), stopOnLostClaim: true };
-  return withLocks(locks, ({ signal, claim }) => work(signal, claim as HeldClaim | undefined), task.signal);
+  return withLocks(locks, ({ signal, claim }) => work(signal, claim), task.signal);
 }
 
 async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>): Promise<HeldClaim | undefined> {

@@ -1,71 +1,15 @@
 import fc from "../../properties";
-import type { InventoryLine } from "../../../contracts/backup";
 import { silentProgress } from "../../../scripts/command/progress";
 import { runRestore, type Execution } from "../../../scripts/data/restore/procedure";
-import type { Fingerprint } from "../../../scripts/data/restore/fingerprint";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
-import { ELSEWHERE, planRestore } from "../../../scripts/data/restore/plan";
+import { ELSEWHERE } from "../../../scripts/data/restore/plan";
 import { isLate, restoreReport } from "../../../scripts/data/restore/report";
 import { textReport } from "../../../scripts/data/restore/text";
-import type { RestoreMode, RestorePlan } from "../../../scripts/data/restore/types";
+import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
-import { facts, manifest, request } from "./facts";
+import { manifest } from "./facts";
+import { FINGERPRINT, INVENTORY, OperationsDouble, plan } from "./operations-double";
 import { environment as production } from "../../jobs/worked-example";
-
-const SHA = "ab".repeat(32);
-const INVENTORY: InventoryLine[] = [{ bucket: "convex-files", key: "instance/u-1", size: 5, sha256: SHA }];
-const FINGERPRINT: Fingerprint = {
-  version: "17.6",
-  systemIdentifier: "7712350902180618115",
-  databases: ["gvfx", "postgres", "tv_goldviewfx"],
-  tables: [{ name: "tv_goldviewfx.public.documents_1", rows: 1, hash: "aa" }],
-  layout: "double",
-  convex: [{ name: "bingx_trades", rows: 7, hash: "bb" }],
-  references: [{ table: "_storage", id: "k1", bucket: "convex-files", key: "u-1", sha256: SHA, size: 5 }],
-};
-
-const plan = (mode: RestoreMode): RestorePlan =>
-  (
-    planRestore(facts(), request({ mode, target: mode === "rehearse" ? "server-2" : "server-1" })) as {
-      plan: RestorePlan;
-    }
-  ).plan;
-
-/** A world in which everything works, but for what a test changes. */
-class World implements RestoreOperations {
-  readonly done: string[] = [];
-  running = true;
-  data = "old";
-  constructor(
-    private readonly changes: Partial<RestoreOperations> = {},
-    private readonly failAt?: string,
-  ) {}
-  private async do<T>(name: string, value: T): Promise<T> {
-    if (name === this.failAt) throw new Error(`${name} failed`);
-    this.done.push(name);
-    return value;
-  }
-  pull = () => this.do("pull", undefined);
-  fetch = async (_step: unknown, onBytes: (count: number) => void) => (onBytes(3), this.do("fetch", undefined));
-  checkFiles = () =>
-    this.changes.checkFiles?.() ??
-    this.do("check-files", { manifest: manifest(), inventory: INVENTORY, problems: [] as string[] });
-  proveDatabase = () => this.changes.proveDatabase?.() ?? this.do("prove-database", FINGERPRINT);
-  loadObjects = (proof: Parameters<RestoreOperations["loadObjects"]>[0]) =>
-    this.changes.loadObjects?.(proof) ?? this.do("load-objects", [] as string[]);
-  markProven = () => this.do("mark-proven", undefined);
-  stopBackups = () => this.do("stop-backups", [] as string[]);
-  stopJobs = async () => (await this.do("stop-jobs", undefined), void (this.running = false));
-  volumeUsers = () => this.changes.volumeUsers?.() ?? this.do("prove-idle", [] as string[]);
-  swap = async () => {
-    if (this.running) throw new Error("swapped under a running server");
-    await this.do("swap", undefined);
-    this.data = "restored";
-  };
-  startJobs = async () => (await this.do("start-jobs", undefined), void (this.running = true));
-  remove = () => this.do("remove", undefined);
-  cleanUp = () => this.do("clean-up", undefined);
-}
 
 /** Its interval is this test's own: what production chooses is its affair. */
 const env = {
@@ -73,7 +17,7 @@ const env = {
   dataPlane: { ...production.dataPlane, backup: { ...production.dataPlane.backup, interval: Duration.minutes(15) } },
 };
 
-const run = (world: World, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<Execution> =>
+const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<Execution> =>
   runRestore({ ...plan(mode), begun }, world, {
     progress: silentProgress,
     signal,
@@ -83,7 +27,7 @@ const run = (world: World, mode: RestoreMode, signal?: AbortSignal, begun = fals
   });
 
 test("in place: proven, swapped between stop and start, with what was found in the report", async () => {
-  const world = new World();
+  const world = new OperationsDouble();
   const execution = await run(world, "in-place");
   expect(execution).toMatchObject({
     outcome: "done",
@@ -115,7 +59,7 @@ test("in place: proven, swapped between stop and start, with what was found in t
 });
 
 test("a rehearsal of a backup that is older than its interval explains is late", async () => {
-  const execution = await run(new World(), "rehearse");
+  const execution = await run(new OperationsDouble(), "rehearse");
   const at = (time: string) => restoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
   expect(isLate(at("2026-11-26T03:16:30Z"))).toBe(false);
   expect(isLate(at("2026-11-26T03:17:00Z"))).toBe(true);
@@ -168,7 +112,7 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
   ],
 ];
 test.each(defects)("not proven: %s", async (_name, changes, message) => {
-  const world = new World(changes);
+  const world = new OperationsDouble(changes);
   const execution = await run(world, "in-place");
   expect(execution.outcome).toBe("not-proven");
   expect(execution.problems.join("\n")).toMatch(message);
@@ -178,12 +122,12 @@ test.each(defects)("not proven: %s", async (_name, changes, message) => {
 });
 
 test("a volume that is still in use is not renamed, and the data plane runs again on its data as it was", async () => {
-  const world = new World({ volumeUsers: async () => ["gvfx-postgres container x"] });
+  const world = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] });
   const execution = await run(world, "in-place");
   expect(execution).toMatchObject({ outcome: "failed", halfDone: false, error: expect.stringMatching(/container x/) });
   expect(world).toMatchObject({ data: "old", running: true });
   expect(execution.next.join("\n")).toMatch(/data restore --in-place/);
-  const stuck = new World({ volumeUsers: async () => ["gvfx-postgres container x"] }, "start-jobs");
+  const stuck = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] }, "start-jobs");
   expect((await run(stuck, "in-place")).next.join("\n")).toMatch(/data restore --start/);
 });
 
@@ -195,7 +139,7 @@ test("a failure in any step says what is left, never swaps under a running serve
       async (mode, at) => {
         const steps = plan(mode).steps;
         const failAt = steps[at % steps.length].kind;
-        const world = new World({}, failAt);
+        const world = new OperationsDouble({}, failAt);
         const execution = await run(world, mode);
         if (failAt === "prove-references") return execution.outcome === "done";
         expect(execution).toMatchObject({ outcome: "failed", error: `${failAt} failed` });
@@ -213,7 +157,7 @@ test("a failure in any step says what is left, never swaps under a running serve
 
 test("a resumed swap that fails before its renames starts no job on the mixed data", async () => {
   for (const failAt of ["stop-backups", "stop-jobs", "prove-idle", "swap"]) {
-    const world = new World({}, failAt);
+    const world = new OperationsDouble({}, failAt);
     const execution = await run(world, "in-place", undefined, true);
     expect(world.done).not.toContain("start-jobs");
     expect(execution.next.join("\n")).toMatch(
@@ -223,22 +167,22 @@ test("a resumed swap that fails before its renames starts no job on the mixed da
 });
 
 test("a rehearsal that could not be removed names a command for its node that keeps what was kept aside", async () => {
-  expect((await run(new World({}, "remove"), "rehearse")).next.join("\n")).toMatch(
+  expect((await run(new OperationsDouble({}, "remove"), "rehearse")).next.join("\n")).toMatch(
     /data restore --discard-old --beside --to server-2 --confirm production/,
   );
 });
 
 test("an interrupt before the swap ends it; one after the stop of the jobs does not keep the data plane down", async () => {
   const stop = new AbortController();
-  const early = new World({ proveDatabase: async () => (stop.abort(), FINGERPRINT) });
+  const early = new OperationsDouble({ proveDatabase: async () => (stop.abort(), FINGERPRINT) });
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });
   expect(early).toMatchObject({ data: "old", running: true });
   const late = new AbortController();
-  const world = new World({ volumeUsers: async () => (late.abort(), []) });
+  const world = new OperationsDouble({ volumeUsers: async () => (late.abort(), []) });
   expect(await run(world, "in-place", late.signal)).toMatchObject({ outcome: "done" });
   expect(world).toMatchObject({ data: "restored", running: true });
   const between = new AbortController();
-  const stopped = new World();
+  const stopped = new OperationsDouble();
   const { stopJobs } = stopped;
   stopped.stopJobs = () => (between.abort(), stopJobs());
   expect(await run(stopped, "in-place", between.signal)).toMatchObject({ outcome: "interrupted" });

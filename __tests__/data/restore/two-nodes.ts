@@ -35,6 +35,8 @@ export interface TwoNodes {
   restores(scene: string, args: readonly string[]): Promise<void>;
   /** What Nomad was told, in turn. */
   readonly told: string[];
+  /** Jobs that are stopped. */
+  readonly stopped: Set<string>;
   /** Runs a script on server-1. */
   sh(
     text: string,
@@ -50,7 +52,7 @@ export interface TwoNodes {
  * @param onStop is told each job that Nomad is to stop
  * @param pinnedTo node that the data plane's registered jobs name
  */
-export function twoNodes(onStop: (job: string) => void = () => undefined, pinnedTo = "server-1"): TwoNodes {
+export function twoNodes(onStop: (job: string) => unknown = () => undefined, pinnedTo = "server-1"): TwoNodes {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-two-nodes-"));
   for (const each of ["server-1", "server-2", "engine", "programs"]) mkdirSync(join(folder, each));
   for (const [name, double] of [
@@ -82,7 +84,7 @@ export function twoNodes(onStop: (job: string) => void = () => undefined, pinned
           state: stopped.has(id) ? ("stopped" as const) : ("running" as const),
           node: /api|worker/.test(id) ? undefined : pinnedTo,
         })),
-      stop: async (id) => (stopped.add(id), told.push(`stop ${id}`), onStop(id)),
+      stop: async (id) => (stopped.add(id), told.push(`stop ${id}`), void (await onStop(id))),
       start: async (id) => (stopped.delete(id), void told.push(`start ${id}`)),
       stopBackups: async () => [],
     }),
@@ -109,6 +111,7 @@ export function twoNodes(onStop: (job: string) => void = () => undefined, pinned
     at,
     put,
     told,
+    stopped,
     sh,
     async prove() {
       const restored = "gvfx-restore-01234567";

@@ -52,8 +52,10 @@ export async function perform(
     accept = {},
     lines = [],
     beforeStep,
+    signal = new AbortController().signal,
     claims = claimsIn(new MemoryKv()),
   }: {
+    readonly signal?: AbortSignal;
     readonly claims?: Claims;
     /** Called with the id of each step as it begins. */
     readonly beforeStep?: (id: string) => unknown;
@@ -78,6 +80,6 @@ export async function perform(
     triggers: world.triggers,
     accept: new Map(Object.entries(accept)),
     say: (line) => lines.push(line),
-    signal: new AbortController().signal,
+    signal,
   });
 }

@@ -1,9 +1,9 @@
 /** Moves in memory, with a journal that outlives its writer. */
 import type { Entry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
-import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import { lookAtEverything } from "../../../scripts/migration/data-move/steps/preflight";
+import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
 import { silentProgress } from "../../../scripts/command/progress";
 import { FakeWorld, Killed, SETTINGS } from "./fake-world";
 
@@ -45,7 +45,7 @@ export class MemoryJournal implements Journal {
   }
 }
 
-export function options(world: FakeWorld, journal: Journal, overrides: Partial<MoverOptions> = {}): MoverOptions {
+export function options(world: FakeWorld, journal: Journal, overrides: Partial<MoveRunOptions> = {}): MoveRunOptions {
   return {
     world,
     journal,
@@ -93,7 +93,7 @@ export async function problems(
 ): Promise<readonly string[]> {
   plant(world);
   return (
-    await lookAtEverything({
+    await runPreflight({
       world,
       settings: { ...SETTINGS, ...settings },
       options: { replaceEverything: false, appCannotTrade: false, app: "" },

@@ -16,11 +16,11 @@ import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import { convexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { validate } from "../../../scripts/migration/data-move/steps/data";
-import { lookAtEverything } from "../../../scripts/migration/data-move/steps/preflight";
+import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
 import type { Evidence, World } from "../../../scripts/migration/data-move/world";
 import { legacyApi } from "../../../scripts/migration/data-move/world/api";
 import { appSource } from "../../../scripts/migration/data-move/world/app-source";
@@ -246,7 +246,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  const mover = (id: string, overrides: Partial<MoverOptions> = {}): MoverOptions => {
+  const mover = (id: string, overrides: Partial<MoveRunOptions> = {}): MoveRunOptions => {
     const journal = new JournalFile(join(folder, id));
     if (journal.entries().length === 0)
       journal.append({
@@ -271,7 +271,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   test("nothing stands in the way", async () => {
     expect(
       (
-        await lookAtEverything({
+        await runPreflight({
           world,
           settings,
           options: { replaceEverything: false, appCannotTrade: false, app: "" },
@@ -325,7 +325,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   });
 
   test("and a second move is refused: the data has moved already", async () => {
-    const { problems } = await lookAtEverything({
+    const { problems } = await runPreflight({
       world,
       settings,
       options: { replaceEverything: false, appCannotTrade: false, app: "" },

@@ -9,8 +9,8 @@ import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
-import { endOver, lastMove, type KeptMove } from "../../../scripts/migration/data-move/last-move";
-import { performMove, undoMove, type MoverOptions } from "../../../scripts/migration/data-move/procedure";
+import { releaseEndedMoves, lastMove, type KeptMove } from "../../../scripts/migration/data-move/last-move";
+import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { World } from "../../../scripts/migration/data-move/world";
 import { Claims, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
@@ -129,7 +129,7 @@ export class Machines {
     const last = lastMove(kept);
     const state = last && replayJournal(last.journal.entries()).state;
     if (kept.some(({ id }) => this.claims.some((claim) => claim.id === id)) && state !== "open" && state !== "undoing")
-      return endOver(kept, this.claimsOf(process, processes));
+      return releaseEndedMoves(kept, this.claimsOf(process, processes));
     if (last && state === "undoing") return undoMove(await this.mover(process, processes, last), false);
     if (last && state === "open") return performMove(await this.mover(process, processes, last));
     const id = `m${++this.moveNumber}`;
@@ -150,7 +150,7 @@ export class Machines {
     processes: Processes,
     { journal, folder }: KeptMove,
     hold = (move: string): Promise<HeldClaim> => this.claimsOf(process, processes).take("data-move", move),
-  ): Promise<MoverOptions> {
+  ): Promise<MoveRunOptions> {
     const { legacy } = this;
     const keys = { ...pick(process.seen(legacy.keys)), hold };
     const world: World = {

@@ -4,7 +4,7 @@ import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
 import { withClaim, yesOption } from "../../procedure/open-claims";
-import type { HeldClaim } from "../../procedure/claims";
+import type { ActiveClaim } from "../../procedure/lock-lifetime";
 import type { Connection } from "../../systems/connection";
 import { isDisposable } from "../../systems/connect";
 import { performer, type AcceptanceDependencies } from "../../health/acceptance/perform";
@@ -26,7 +26,12 @@ interface Drill {
   readonly description: string;
   /** Runs in a lab alone: it kills a machine. */
   readonly labOnly?: true;
-  run(world: InferenceWorld, say: (line: string) => void, signal: AbortSignal, held?: HeldClaim): Promise<DrillOutcome>;
+  run(
+    world: InferenceWorld,
+    say: (line: string) => void,
+    signal: AbortSignal,
+    held?: ActiveClaim,
+  ): Promise<DrillOutcome>;
 }
 
 const DRILLS: readonly Drill[] = [

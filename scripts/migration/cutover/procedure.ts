@@ -85,7 +85,7 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     stopOnLostClaim: true,
     steps: [openPlan],
     journal: {
-      isDone: (step) => replayLedger(entries).passedHere.has(step),
+      isDone: (step) => replayLedger(entries).passedInPlan.has(step),
       recordStart: (step) => record({ kind: "began", step }),
       recordResult(step, outcome) {
         const { verdict, detail, facts = {} } = outcome;

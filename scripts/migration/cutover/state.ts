@@ -17,7 +17,7 @@ export interface LedgerState {
   /** Steps that passed, or that an operator accepted, since this direction was taken: a plan that continues another one does not repeat them. */
   readonly passed: ReadonlySet<string>;
   /** Those of the newest plan alone. */
-  readonly passedHere: ReadonlySet<string>;
+  readonly passedInPlan: ReadonlySet<string>;
   /** Steps of that plan that were begun and have not ended: their process was stopped in the middle. */
   readonly broken: ReadonlySet<string>;
   /**
@@ -37,7 +37,7 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
   let plan: Plan | undefined;
   let finished = false;
   let passed = new Set<string>();
-  let passedHere = new Set<string>();
+  let passedInPlan = new Set<string>();
   let broken = new Set<string>();
   let midway = new Set<string>();
   let stop: Stop | undefined;
@@ -52,7 +52,7 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
           if (body.plan.direction === "forward") facts.clear();
         }
         ({ plan } = body);
-        [finished, passedHere, broken, stop] = [false, new Set(), new Set(), undefined];
+        [finished, passedInPlan, broken, stop] = [false, new Set(), new Set(), undefined];
         break;
       case "began":
         broken.add(body.step);
@@ -67,7 +67,7 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
         passed.delete(body.step);
         if (body.verdict === "pass") {
           passed.add(body.step);
-          passedHere.add(body.step);
+          passedInPlan.add(body.step);
         } else stop = { step: body.step, why: body.verdict, detail: body.detail, mend: body.mend, at };
         break;
       case "triggered":
@@ -75,7 +75,7 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
         break;
       case "accepted":
         passed.add(body.step);
-        passedHere.add(body.step);
+        passedInPlan.add(body.step);
         stop = undefined;
         break;
       case "finished":
@@ -83,5 +83,5 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
         if (plan?.direction === "roll-back") begunForward.clear();
     }
   }
-  return { plan, finished, passed, passedHere, broken, midway, stop, begunForward, facts };
+  return { plan, finished, passed, passedInPlan, broken, midway, stop, begunForward, facts };
 }

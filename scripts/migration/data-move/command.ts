@@ -13,15 +13,15 @@ import { EXIT } from "../../command/exit-codes";
 import { explain } from "../../data/convex/explain";
 import type { Connection } from "../../systems/connection";
 import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
-import { endOver, keptMoves, lastMove } from "./last-move";
+import { releaseEndedMoves, keptMoves, lastMove } from "./last-move";
 import { moveWorld, type MoveAccess } from "./move-world";
-import { performMove, undoMove, type MoverOptions } from "./procedure";
+import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
 import { PLAN } from "./plan";
 import { moveSettings } from "./settings";
 import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
-import { lookAtEverything } from "./steps/preflight";
+import { runPreflight } from "./steps/preflight";
 import { moveStatus, textFreeze, textStatus } from "./text";
 import type { World } from "./world";
 
@@ -82,7 +82,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   /** Runs or undoes a move, then shows its status, also after an error: an operator must see whether legacy is stopped. */
   const runAndReport = async (
     { json, write, logError, now }: CommandContext,
-    mover: MoverOptions,
+    mover: MoveRunOptions,
     what: () => Promise<void>,
   ): Promise<number> => {
     const printStatus = (error?: unknown): void => {
@@ -145,7 +145,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
               `--dry-run begins nothing and --resume goes on: give one of them. How the move stands: ${settings.commands.move} status`,
             ]);
           if (flags.dryRun) return dryRun(task, await open(flags), flags);
-          if (flags.resume && !unfinished) await endOver(kept, (await open(flags)).keys);
+          if (flags.resume && !unfinished) await releaseEndedMoves(kept, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
             throw refusal([
               unfinished
@@ -199,7 +199,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   };
 
   const dryRun = async ({ env, printResult }: CommandContext, opened: World, flags: Flags): Promise<number> => {
-    const { problems } = await lookAtEverything({
+    const { problems } = await runPreflight({
       world: opened,
       settings: moveSettings(env),
       options: optionsOf(flags, opened),

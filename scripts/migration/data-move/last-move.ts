@@ -1,7 +1,7 @@
 /** The moves that this machine keeps, and which of them counts. */
 import { join } from "node:path";
 import { JournalFile, moves, type Journal } from "./journal";
-import { isRefused, replayJournal } from "./state";
+import { endedInPreflight, replayJournal } from "./state";
 import type { Keys } from "./world";
 
 export interface KeptMove {
@@ -18,14 +18,15 @@ export function keptMoves(folder: string, now?: () => Date): KeptMove[] {
 }
 
 /** Gives back what moves still hold that are over. */
-export async function endOver(kept: readonly KeptMove[], keys: Pick<Keys, "end">): Promise<void> {
+export async function releaseEndedMoves(kept: readonly KeptMove[], keys: Pick<Keys, "end">): Promise<void> {
   for (const { id, journal } of kept) {
     const situation = replayJournal(journal.entries());
-    if (situation.state === "finished" || situation.state === "undone" || isRefused(situation)) await keys.end(id);
+    if (situation.state === "finished" || situation.state === "undone" || endedInPreflight(situation))
+      await keys.end(id);
   }
 }
 
 /** The newest; one that was refused, or killed, in its first look has changed nothing, and is none. */
 export function lastMove(kept: readonly KeptMove[]): KeptMove | undefined {
-  return kept.find(({ journal }) => !isRefused(replayJournal(journal.entries())));
+  return kept.find(({ journal }) => !endedInPreflight(replayJournal(journal.entries())));
 }

@@ -10,13 +10,13 @@ import { downtimeOf } from "./downtime";
 import type { Facts } from "./facts";
 import type { Journal } from "./journal";
 import { PLAN } from "./plan";
-import { HALT_AGAIN, hasOnlyRead, isMoveHalfDone, isRefused, replayJournal, thawBegan } from "./state";
+import { HALT_AGAIN, hasOnlyRead, isMoveHalfDone, endedInPreflight, replayJournal, thawBegan } from "./state";
 import { HALTED_BY_HAND, haltAgain } from "./steps/freeze";
-import { hasWhatWasKept, ownedByLegacy } from "./steps/source";
+import { requireSourceUnchanged, requireLegacyOwner } from "./steps/source";
 import { refusal, type MoveSettings, type Step, type StepContext } from "./step";
 import type { KillSwitch, World } from "./world";
 
-export interface MoverOptions {
+export interface MoveRunOptions {
   readonly world: World;
   readonly settings: MoveSettings;
   readonly journal: Journal;
@@ -30,7 +30,7 @@ export interface MoverOptions {
 }
 
 /** @throws Error of the step that failed, which the journal has too */
-export async function performMove(options: MoverOptions): Promise<void> {
+export async function performMove(options: MoveRunOptions): Promise<void> {
   const { journal, plan = PLAN } = options;
   const context = createContext(options);
   const defineStep = (step: Step, index: number): ProcedureStep => ({
@@ -64,7 +64,7 @@ export async function performMove(options: MoverOptions): Promise<void> {
       recordFailure(step, { message }) {
         journal.append({ event: "failed", step, message });
         // Nothing was changed, so there is nothing to resume: the next command begins a new move.
-        if (isRefused(replayJournal(journal.entries()))) journal.append({ event: "undone" });
+        if (endedInPreflight(replayJournal(journal.entries()))) journal.append({ event: "undone" });
       },
     },
   });
@@ -82,7 +82,7 @@ interface UndoResult {
  * @param haltedByHand after the thaw: the operator states that trading is halted and no order is open, where the API cannot ensure it. @default false
  * @throws UserError after the thaw without `giveUpNewWrites`, while orders are open, and while Nomad's worker or API uses what would be replaced
  */
-export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
+export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
   const { journal, plan = PLAN, settings, world } = options;
   const context = createContext(options);
   const situation = replayJournal(journal.entries());
@@ -112,13 +112,13 @@ export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, 
       throw refusal([
         `${HALTED_BY_HAND} is for an undo after the thaw; before it trading is halted by the move itself: ${settings.commands.undo}`,
       ]);
-    await ownedByLegacy(world, settings);
+    await requireLegacyOwner(world, settings);
   }
 
   async function planUndo(): Promise<Steps<UndoResult>> {
     const halts = thawBegan(situation) && !situation.undone.has(HALT_AGAIN);
     // Nobody has written to legacy's own Convex since the freeze, so it can be checked before anything stops.
-    if (halts) await hasWhatWasKept(context);
+    if (halts) await requireSourceUnchanged(context);
     if (situation.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
       id: HALT_AGAIN,
@@ -140,7 +140,7 @@ export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, 
       downtime: step.undoneLate ? undefined : downtimeOf(step, context, `undo ${step.id}`),
       async run() {
         // Legacy has restarted since the preconditions were checked, and the worker may have been handed over.
-        if (step.undoneLate) await ownedByLegacy(world, settings);
+        if (step.undoneLate) await requireLegacyOwner(world, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },
     };
@@ -149,7 +149,7 @@ export async function undoMove(options: MoverOptions, giveUpNewWrites: boolean, 
 
 /** The journal is on this machine only, so a claim excludes other machines until the move has ended. */
 async function runUnderClaim<Result>(
-  { world, journal, say, signal }: MoverOptions,
+  { world, journal, say, signal }: MoveRunOptions,
   move: string,
   procedure: Procedure<Result>,
 ): Promise<void> {
@@ -174,7 +174,7 @@ async function requireClaim(scope: LockScope): Promise<void> {
     ]);
 }
 
-function createContext({ journal, world, settings, folder, progress, say, signal }: MoverOptions): StepContext {
+function createContext({ journal, world, settings, folder, progress, say, signal }: MoveRunOptions): StepContext {
   const [start] = journal.entries();
   if (start?.event !== "start")
     throw new Error("the journal does not begin with the start of a move, so nobody knows what it is of");

@@ -84,7 +84,7 @@ export function thawBegan({ begun }: Pick<JournalState, "begun">): boolean {
 }
 
 /** Whether no step but the preflight was begun. */
-export const isRefused = ({ begun }: Pick<JournalState, "begun">): boolean =>
+export const endedInPreflight = ({ begun }: Pick<JournalState, "begun">): boolean =>
   [...begun].every((step) => step === "preflight");
 
 export const hasOnlyRead = ({ begun }: JournalState): boolean =>

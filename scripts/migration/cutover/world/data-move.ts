@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fail, pass } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
 import { lastMove, type KeptMove } from "../../data-move/last-move";
-import { undoMove, type MoverOptions } from "../../data-move/procedure";
+import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { recordMove } from "../../data-move/record";
 import { writersElsewhere } from "../../data-move/steps/source";
@@ -37,7 +37,7 @@ export interface DataBackOptions {
   readonly folder: string;
   readonly kept: readonly KeptMove[];
   readonly evidence: () => Promise<Evidence>;
-  readonly mover: (move: KeptMove) => Promise<MoverOptions>;
+  readonly mover: (move: KeptMove) => Promise<MoveRunOptions>;
   /** How an operator sees and does it. */
   readonly commands: { readonly status: string; readonly undo: string };
 }

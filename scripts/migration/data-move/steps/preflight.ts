@@ -20,7 +20,7 @@ export const preflight: Step<"preflight"> = {
   phase: "prepare",
   readOnly: true,
   async run(context) {
-    const { facts, problems } = await lookAtEverything(context);
+    const { facts, problems } = await runPreflight(context);
     if (problems.length > 0 || !facts) throw refusal(problems);
     return facts;
   },
@@ -29,7 +29,7 @@ export const preflight: Step<"preflight"> = {
 type Findings = { readonly facts: Facts["preflight"] | undefined; readonly problems: readonly string[] };
 
 /** @returns what later steps build on, undefined when something could not be seen; and all problems */
-export async function lookAtEverything({
+export async function runPreflight({
   world,
   settings,
   options,

@@ -80,7 +80,7 @@ export function ownerProblems(owners: Owners, { commands }: MoveSettings): strin
 }
 
 /** @throws UserError while the platform's worker or API writes into what would be replaced, or when nobody can say */
-export async function ownedByLegacy({ keys }: World, settings: MoveSettings): Promise<void> {
+export async function requireLegacyOwner({ keys }: World, settings: MoveSettings): Promise<void> {
   const problems = ownerProblems(await keys.owners(), settings);
   if (problems.length > 0) throw refusal(problems);
 }
@@ -126,7 +126,7 @@ export async function requireRunning({ host }: World, wanted: readonly Writer[])
  * Before legacy goes back to its own Convex: nothing of it was lost since the move.
  * @throws UserError with what differs from the snapshot that was kept
  */
-export async function hasWhatWasKept({ world, fact, settings, say }: StepContext): Promise<void> {
+export async function requireSourceUnchanged({ world, fact, settings, say }: StepContext): Promise<void> {
   const { file, tables } = fact("export");
   const mend = `bring back what was kept, and repeat: ${settings.commands.import("legacy", file)}`;
   const counts = await world.source.counts().catch((error: Error) => {

@@ -1,0 +1,80 @@
+/**
+ * Procedures that were killed under release 6530c7e resume, and can be undone. That release's code wrote the fixtures, on
+ * its doubles; only the host name was replaced. Do not regenerate them with newer code.
+ */
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
+import { JournalFile } from "../../scripts/migration/data-move/journal";
+import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../scripts/migration/data-move/state";
+import { claimOrConfirm } from "../../scripts/procedure/open-claims";
+import { twoNodes } from "../data/restore/two-nodes";
+import { FakeWorld as CutoverDouble } from "../migration/cutover/fake-world";
+import { MemoryLedger } from "../migration/cutover/memory-ledger";
+import { perform } from "../migration/cutover/procedure";
+import { options } from "../migration/data-move/drive";
+import { FakeWorld as MoveDouble, NEW_URL, type State } from "../migration/data-move/fake-world";
+import { claimsIn, MemoryKv } from "./memory-kv";
+import cutover from "./release-6530c7e/cutover.json";
+import move from "./release-6530c7e/move.json";
+import restore from "./release-6530c7e/restore.json";
+
+jest.mock("../../scripts/procedure/open-claims");
+
+let cleanUp: (() => void) | undefined;
+afterEach(() => cleanUp?.());
+
+test.each([
+  ["forward", "nomad"],
+  ["roll-back", "legacy"],
+] as const)("a cutover killed while no worker ran: %s", async (direction, side) => {
+  const [kv, ledger] = [new MemoryKv({ value: cutover.claims }), new MemoryLedger()];
+  ledger.texts.push(...cutover.ledger);
+  const world = new CutoverDouble();
+  Object.assign(world, cutover.world, { running: new Set(cutover.world.running) });
+  expect(await perform(ledger, world, direction, { claims: claimsIn(kv) })).toEqual({ outcome: "finished" });
+  expect([await world.lease.holder(), world.traffic_, world.most, kv.value]).toEqual([side, side, 1, undefined]);
+  expect(ledger.lines().filter((line) => line === "began stop-legacy-worker")).toHaveLength(1);
+});
+
+test.each(["finished", "undone"])("a data move killed in its import is %s", async (end) => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-released-"));
+  cleanUp = () => rmSync(folder, { recursive: true, force: true });
+  writeFileSync(join(folder, "journal.jsonl"), `${move.journal.join("\n")}\n`);
+  const { state, disk, internals } = structuredClone(move);
+  const world = new MoveDouble(state as unknown as State);
+  Object.assign(world, internals, { disk: new Map(Object.entries(disk)) });
+  const journal = new JournalFile(folder, () => world.clock.now());
+  const moved = end === "finished";
+  await (moved ? performMove(options(world, journal)) : undoMove(options(world, journal), false));
+  expect([replayJournal(journal.entries()).state, state.running, state.lock]).toEqual([
+    end,
+    { worker: true, api: true },
+    undefined,
+  ]);
+  expect(state.files["backend/.env"].includes(NEW_URL)).toBe(moved);
+  expect(world.state[moved ? "target" : "source"].rows.trades).toEqual(["t1", "t2"]);
+  expect(journal.entries().filter((entry) => entry.event === "begin" && entry.step === "export")).toHaveLength(1);
+});
+
+test.each([
+  ["--in-place --snapshot 01234567", "new"],
+  ["--undo", "old"],
+])("a restore killed between its two volumes: %s", async (flags, data) => {
+  const kv = new MemoryKv({ value: restore.claims });
+  jest.mocked(claimOrConfirm).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
+  const nodes = twoNodes();
+  cleanUp = () => nodes.remove();
+  for (const [path, content] of Object.entries(restore.files)) nodes.put(path, content);
+  for (const job of restore.stopped) nodes.stopped.add(job);
+  const owner = Object.keys(restore.files).find((path) => path.startsWith(".gvfx-restore-owner/"))!;
+  const run = async (args: string) => (await nodes.gvfx("restore", ...args.split(" "))).code;
+  expect([await run("--start"), nodes.told]).toEqual([2, []]);
+  expect([await run(`${flags} --confirm production --take-over ${basename(owner)}`), await run("--start")]).toEqual([
+    0, 0,
+  ]);
+  expect(RESTORED_VOLUMES.flatMap((volume) => readdirSync(nodes.at(volume)))).toEqual([data, data]);
+  expect([nodes.stopped.size, existsSync(nodes.at(owner, "..")), kv.value]).toEqual([0, false, undefined]);
+});
