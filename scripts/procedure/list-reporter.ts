@@ -42,7 +42,8 @@ export async function createListReporter(steps: Steps): Promise<Reporter> {
 }
 
 function createGroup(tasks: ListrTask[], concurrent: boolean): ListrTask {
-  return { task: (_, task) => task.newListr(tasks, { concurrent, exitOnError: true }) };
+  // After a branch fails, the others still run and report, so the list must stay open.
+  return { task: (_, task) => task.newListr(tasks, { concurrent, exitOnError: !concurrent }) };
 }
 
 interface Row extends StepDisplay {

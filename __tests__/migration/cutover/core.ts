@@ -1,4 +1,4 @@
-/** A cutover of five steps over a world of three facts, for the tests of planner and executor. */
+/** A cutover of five steps over a world of three facts, for the tests of planner and gates. */
 import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
 import type { Direction, Entry } from "../../../scripts/migration/cutover/entry";
 import { planCutover, type Planned, type PlanInputs } from "../../../scripts/migration/cutover/planner";

@@ -1,0 +1,25 @@
+/** The live list, in a process of its own: listr2 takes over the output. */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { buildSync } from "esbuild";
+
+const PROGRAM = `
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { createListReporter } from "./list-reporter";
+import { runProcedure } from "./runner";
+const turns = async () => { for (let n = 0; n < 20; n++) await nextTurn(); };
+const synth = { title: "synth", run: turns };
+const broken = { title: "broken", run: () => turns().then(() => Promise.reject(new Error("planted"))) };
+const slow = { title: "slow", run: ({ report }) => turns().then(turns).then(() => (report("working"), "finished")) };
+const steps = [synth, synth, { parallel: [[broken, synth], [slow]] }, synth];
+createListReporter(steps)
+  .then((reporter) => runProcedure({ steps }, { reporter }))
+  .catch((error) => console.log("error: " + error.message));
+`;
+
+test("a branch still reports and finishes after another has failed", () => {
+  const stdin = { contents: PROGRAM, resolveDir: join(__dirname, "../../scripts/procedure") };
+  const [{ text }] = buildSync({ stdin, bundle: true, platform: "node", write: false }).outputFiles;
+  const output = execFileSync(process.execPath, { input: text, env: { LISTR_FORCE_TTY: "1" }, encoding: "utf8" });
+  expect(output).toMatch(/slow: finished.*error: planted\n$/s);
+});
