@@ -1,5 +1,4 @@
 /** Composition root: environment -> stacks; nothing else. GVFX_ENV is read here and in the CLI's entry. */
-import { setFlagsFromString } from "node:v8";
 import { formatError } from "./environments/errors";
 import { loadEnvironment } from "./environments/load";
 import { CDKTF_FOLDER } from "./environments/output";
@@ -8,9 +7,6 @@ import { synthesizeInPlace } from "./synth";
 
 // cdktf takes a stack trace for every token, a tenth of synth; GVFX_STACK_TRACES=1 keeps them.
 if (!process.env.GVFX_STACK_TRACES) Error.captureStackTrace = () => undefined;
-
-// Synth ends before optimized code pays off, and compiling it takes a tenth of the CPU time.
-setFlagsFromString("--no-turbofan");
 
 try {
   const environment = loadEnvironment(process.env.GVFX_ENV);
@@ -21,7 +17,4 @@ try {
   if (process.env.GVFX_STACK_TRACES) throw error;
   console.error(formatError(error));
   process.exitCode = 1;
-} finally {
-  // The code cache is written on exit, and V8 accepts it only under the flags that it was written with.
-  setFlagsFromString("--turbofan");
 }
