@@ -1,0 +1,59 @@
+/** The layers of scripts/, with the real linter and compiler, in a copy of the source. */
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+
+const ROOT = join(__dirname, "..", "..");
+let copy: string;
+const run = (program: string, ...args: string[]) =>
+  spawnSync(join(ROOT, "node_modules/.bin", program), args, { cwd: copy, encoding: "utf8" });
+
+beforeEach(() => {
+  copy = mkdtempSync(join(tmpdir(), "gvfx-layers-"));
+  const folders = [
+    "bindings",
+    "constructs",
+    "contracts",
+    "environments",
+    "images",
+    "lab",
+    "runtime",
+    "scripts",
+    "stacks",
+  ];
+  for (const name of [...folders, ...readdirSync(ROOT).filter((file) => /\.(ts|json)$/.test(file))])
+    cpSync(join(ROOT, name), join(copy, name), { recursive: true });
+  symlinkSync(join(ROOT, "node_modules"), join(copy, "node_modules"));
+});
+afterEach(() => rmSync(copy, { recursive: true }));
+
+test("the linter rejects each planted violation, and nothing else", () => {
+  const planted = [
+    ["command/a.ts", 'import "../systems/http";', "layers"],
+    ["systems/nomad/a.ts", 'export * from "../../lab/up";', "layers"],
+    ["data/a.ts", 'export type { Check } from "../health/doctor/check";', "layers"],
+    ["data/b.ts", 'export type Check = import("../health/doctor/check").Check;', "layers"],
+    ["build/a.ts", 'void import("../registry");', "layers"],
+    ["drill/a.ts", 'import "../migration/extension";', "layers"],
+    ["gvfx.ts", 'import "./migration/extension";', "layers"],
+    ["unknown/a.ts", 'import "../command/io";', "layers"],
+    ["health/a.ts", 'export const path = "/v1/jobs";', "api-paths"],
+    ["health/b.ts", "export const url = (host: string) => `${host}/api/query`;", "api-paths"],
+  ];
+  for (const [file, text] of planted) {
+    mkdirSync(dirname(join(copy, "scripts", file)), { recursive: true });
+    writeFileSync(join(copy, "scripts", file), text);
+  }
+  const { diagnostics } = JSON.parse(run("oxlint", "--format=json", "scripts").stdout);
+  expect(diagnostics.map(({ filename, code }: Record<string, string>) => `${filename} ${code}`).sort()).toEqual(
+    planted.map(([file, , rule]) => `scripts/${file} gvfx(${rule})`).sort(),
+  );
+}, 120_000);
+
+test("without migration/ and its lines in the registry, the source type-checks", () => {
+  rmSync(join(copy, "scripts/migration"), { recursive: true });
+  const registry = join(copy, "scripts/registry.ts");
+  writeFileSync(registry, readFileSync(registry, "utf8").replace(/^.*\bmigration\b.*\n/gm, ""));
+  expect(run("tsc", "--noEmit")).toMatchObject({ stdout: "", status: 0 });
+}, 120_000);

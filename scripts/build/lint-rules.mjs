@@ -1,0 +1,83 @@
+/** Lint rules for the layers of scripts/ (docs/architecture.md). They resolve paths, which `no-restricted-imports` cannot. */
+import { dirname, relative, resolve, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
+
+/** Lowest first. A layer imports only those before it. */
+const LAYERS = [
+  "bundle",
+  "command",
+  "systems",
+  "procedure",
+  "worker",
+  "keys",
+  "data",
+  "deploy",
+  "health",
+  "lab",
+  "drill",
+  "build",
+  "migration",
+  "registry",
+  "gvfx",
+  "synth",
+];
+
+const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
+
+/** @typedef {{ filename: string, report(problem: { node: object, message: string }): void }} RuleContext */
+
+/** @param {string} path @returns {string} its folder or file directly below scripts/; empty outside of scripts/ */
+const findLayer = (path) => relative(SCRIPTS, path).split(sep)[0].split(".")[0];
+
+/** @param {string} from @param {string} to @returns {string | undefined} */
+function findViolation(from, to) {
+  if (!from || !to || from === to) return undefined;
+  const unknown = [from, to].find((layer) => !LAYERS.includes(layer));
+  if (unknown) return `scripts/${unknown} is in no layer. Fix: add it to LAYERS in scripts/build/lint-rules.mjs`;
+  const allowed = to === "migration" ? from === "registry" : LAYERS.indexOf(to) < LAYERS.indexOf(from);
+  return allowed
+    ? undefined
+    : `${from} may not import ${to}: imports go one way. Fix: move the shared code down, or pass it in from the registry`;
+}
+
+/** @param {RuleContext} context @returns {object} the visitor */
+function checkImports(context) {
+  /** @param {{ source?: { value?: unknown } | null }} node */
+  const check = ({ source }) => {
+    if (typeof source?.value !== "string" || !source.value.startsWith(".")) return;
+    const message = findViolation(
+      findLayer(context.filename),
+      findLayer(resolve(dirname(context.filename), source.value)),
+    );
+    if (message) context.report({ node: source, message });
+  };
+  return {
+    ImportDeclaration: check,
+    ImportExpression: check,
+    TSImportType: check,
+    ExportAllDeclaration: check,
+    ExportNamedDeclaration: check,
+  };
+}
+
+/** @param {RuleContext} context @returns {object} the visitor */
+function checkApiPaths(context) {
+  // build/ holds the runbooks' text and the benchmarks' own servers.
+  if (["", "systems", "build"].includes(findLayer(context.filename))) return {};
+  /** @param {object} node @param {unknown} text */
+  const check = (node, text) => {
+    if (typeof text === "string" && API_PATH.test(text))
+      context.report({ node, message: "API paths belong to a typed client. Fix: add a method in scripts/systems" });
+  };
+  return {
+    Literal: (/** @type {{ value: unknown }} */ node) => check(node, node.value),
+    TemplateElement: (/** @type {{ value: { raw: string } }} */ node) => check(node, node.value.raw),
+  };
+}
+
+export default {
+  meta: { name: "gvfx" },
+  rules: { layers: { create: checkImports }, "api-paths": { create: checkApiPaths } },
+};
