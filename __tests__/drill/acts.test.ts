@@ -134,7 +134,7 @@ class Setting {
 
   /** What a unit's manager says of its main process, one after the other, and the last for ever. */
   answerMainPids(unit: string, ...pids: string[]): void {
-    const answer = () => ({ status: 0, output: `${pids.length > 1 ? pids.shift() : pids[0]}\n`, complaint: "" });
+    const answer = () => ({ status: 0, output: `${pids.length > 1 ? pids.shift() : pids[0]}\n`, stderr: "" });
     const others = this.engine.call.bind(this.engine);
     Object.assign(this.engine, {
       call: async (args: readonly string[]) =>
@@ -304,7 +304,7 @@ describe("faults", () => {
   });
 
   test("a restart of Consul's leader that leaves it running has been no fault", async () => {
-    at.engine.answers.set("restart gvfx-lab-consul-2", { status: 0, output: "", complaint: "" });
+    at.engine.answers.set("restart gvfx-lab-consul-2", { status: 0, output: "", stderr: "" });
     await expect(at.faults.happen("restart-consul-leader", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "consul-2" }),
     );
@@ -330,12 +330,12 @@ describe("faults", () => {
     inner.answers.set(`top ${CONTAINERS[0]}`, {
       status: 0,
       output: `PID COMMAND\n${INIT} /local/worker-lease.mjs\n  91 bun /local/worker-lease.mjs s.json -- bun run src/jobs/worker.ts\n  95 bun run src/jobs/worker.ts\n`,
-      complaint: "",
+      stderr: "",
     });
     inner.answers.set(`top ${CONTAINERS[1]}`, {
       status: 0,
       output: `PID COMMAND\n${INIT} run src/jobs/worker.ts\n  97 bun run src/jobs/worker.ts\n`,
-      complaint: "",
+      stderr: "",
     });
     await at.faults.happen("kill-wrapper", at.mark);
     expect(at.engine.calls.sort()).toEqual(["exec gvfx-lab-server-1 kill -9 91", "exec gvfx-lab-server-1 kill -9 97"]);

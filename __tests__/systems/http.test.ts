@@ -31,7 +31,7 @@ test("an answer is bounded, but for one that is taken piece by piece: it may be 
   await expect(request(address())).rejects.toThrow(/more than \d+ bytes/);
   let size = 0;
   const onData = (piece: Buffer) => void (size += piece.length);
-  const { text } = await request(address(), { onData, answerTimeout: Duration.ms(200) });
+  const { text } = await request(address(), { onData, responseTimeout: Duration.ms(200) });
   expect([size, text]).toEqual([PIECES * PIECE.length, ""]);
 });
 

@@ -26,7 +26,7 @@ async function nomad(...answers: (readonly [status: number, text: string] | "cut
   return { asked, address: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 const api = (addresses: readonly string[], patience = Duration.seconds(5)) =>
-  new NomadApi({ addresses, namespace: "gvfx", token: "t", patience });
+  new NomadApi({ addresses, namespace: "gvfx", token: "t", leaderTimeout: patience });
 const WELL = [200, '{"well":true}'] as const;
 const NOBODY = "http://127.0.0.1:1";
 

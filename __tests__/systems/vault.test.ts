@@ -40,5 +40,5 @@ test.each([
   [530, expect.stringContaining("removed")],
 ])("a server's health by status %s", async (status, apart) => {
   answer = { status, body: { initialized: true, sealed: false, standby: true, version: "1.21.0+ent" } };
-  expect(await client().health()).toMatchObject({ standby: true, version: "1.21.0", apart });
+  expect(await client().health()).toMatchObject({ standby: true, version: "1.21.0", isolationReason: apart });
 });

@@ -71,7 +71,7 @@ export class DatabaseRecord {
   ): Promise<z.output<T>[]> {
     const what = `the database's table ${table}`;
     const args = { table, filters, select };
-    const answer = await callFunction(this.convex, "query", "data:query", args, { answerTimeout: ANSWER_TIMEOUT });
+    const answer = await callFunction(this.convex, "query", "data:query", args, { responseTimeout: ANSWER_TIMEOUT });
     return answerSchema(row).parse(requireJson(answer, what)).value.data;
   }
 }

@@ -44,7 +44,7 @@ export class ExchangeRecord {
   }
 
   private async ask(path: string): Promise<unknown> {
-    const answer = await request(this.address + path, { answerTimeout: ANSWER_TIMEOUT });
+    const answer = await request(this.address + path, { responseTimeout: ANSWER_TIMEOUT });
     const what = `the exchange's double (${path.replace(/\?.*/, "")})`;
     if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
     return json(answer, what);

@@ -1,11 +1,11 @@
 /** A key in Consul that the drill sets for its time, and puts back. */
-import type { ConsulKv } from "../systems/consul/kv";
+import type { ConsulCluster } from "../systems/consul/cluster";
 
 export class KeySwitch {
   private before: string | undefined;
 
   constructor(
-    private readonly kv: ConsulKv,
+    private readonly kv: ConsulCluster,
     private readonly key: string,
   ) {}
 

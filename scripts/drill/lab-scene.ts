@@ -4,14 +4,14 @@ import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { Environment, Lab } from "../../environments/schema";
-import { ConsulKv } from "../systems/consul/kv";
+import { ConsulCluster } from "../systems/consul/cluster";
 import { connect } from "../systems/connect";
 import { labAccess } from "../systems/lab/credentials";
 import { labBreaker } from "../lab/break/command";
 import type { Breaker } from "../lab/break/breaker";
 import { Engine } from "../systems/docker";
 import { labMachines, publishedAddress, type Machine } from "../systems/lab/machines";
-import { secretValue } from "../systems/secrets";
+import { readSecretValue } from "../systems/secrets";
 import { labClients } from "../systems/lab/clients";
 import { collectStatus } from "../lab/status/collect";
 import { Terraform } from "../systems/terraform/terraform";
@@ -72,7 +72,7 @@ export async function openLabScene(
   const operator = new NomadOperator(connect(env).nomad("management"));
   const jobs = new WorkerJobs(env, nodes, engine, clients.nomad, operator);
   const [token, engineVersion] = await Promise.all([
-    secretValue(connect(env), "API_TOKEN"),
+    readSecretValue(connect(env), "API_TOKEN"),
     engine.text(["version", "--format", "{{.Server.Version}}"]),
   ]);
 
@@ -127,7 +127,7 @@ export async function openLabScene(
     witness: env.witness.name,
     heartbeat: env.nomad.minHeartbeatTtl.times(2),
   };
-  const consul = new ConsulKv([access.consul.address], access.consul.token, { ca: access.consul.caPem });
+  const consul = new ConsulCluster([access.consul.address], access.consul.token, { ca: access.consul.caPem });
   const traffic = new KeySwitch(consul, kvPaths(env.nomad.namespace).traffic);
   const exchange = machines.find(({ role }) => role === "exchange")!;
   const dataNode = nodes.find(({ name }) => name === env.dataPlane.node)!;
@@ -233,7 +233,7 @@ async function platformProblems(
 async function begin(
   breaker: Breaker,
   env: Environment,
-  consul: ConsulKv,
+  consul: ConsulCluster,
   traffic: KeySwitch,
   reader: TickReader,
   say: (line: string) => void,

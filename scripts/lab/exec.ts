@@ -80,7 +80,7 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
           const machines = labMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
           const running = isMachine || !jobNamed(name) ? [] : await allocations(env, section);
-          return engine.attached(
+          return engine.runInteractive(
             execArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
           );
         },

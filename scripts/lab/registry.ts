@@ -12,7 +12,7 @@ import { hasManifest, isRegistryUp } from "../systems/registry";
 /** How often the registry and a node's own engine are polled until they answer: for a minute, three times what making all machines takes. */
 const ENGINE_TRIES = 120;
 /** A connection that was opened while the tailnet assigned its addresses is never answered. */
-const TRANSPORT = { answerTimeout: Duration.seconds(2) };
+const TRANSPORT = { responseTimeout: Duration.seconds(2) };
 const TRY_INTERVAL_MS = 500;
 
 /** What Postgres and MinIO begin with. */

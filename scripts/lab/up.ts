@@ -22,7 +22,7 @@ import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
 import { giveWorkerOnce } from "./worker-owner";
 import { leaseAccess, leaseCommands } from "../worker/lease-access";
 import type { Side } from "../systems/sides";
-import { legacyHostOf, unleasedWorkers } from "../systems/legacy/connect";
+import { connectToLegacyHost, unleasedWorkers } from "../systems/legacy/connect";
 import { openClaims } from "../procedure/open-claims";
 
 export interface UpOptions {
@@ -130,7 +130,7 @@ export async function labUp(
           commands: leaseCommands(env),
           claim: () => openClaims(connection, report).take("give-nomad"),
           stopLegacy: async () => {
-            if ((await unleasedWorkers(connection)).length > 0) await legacyHostOf(connection).stop("worker");
+            if ((await unleasedWorkers(connection)).length > 0) await connectToLegacyHost(connection).stop("worker");
           },
           say: report,
         });

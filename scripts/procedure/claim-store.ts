@@ -1,7 +1,7 @@
 /** The stored form of the claims: a JSON array in one key of Consul. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
-import type { ConsulKv } from "../systems/consul/kv";
+import type { ConsulCluster } from "../systems/consul/cluster";
 import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 
 const claimSchema = z.object({
@@ -24,7 +24,7 @@ const claimSchema = z.object({
 export type Claim = z.infer<typeof claimSchema>;
 
 export interface ClaimStore {
-  readonly kv: Pick<ConsulKv, "read" | "write" | "remove">;
+  readonly kv: Pick<ConsulCluster, "read" | "write" | "remove">;
   readonly key: string;
 }
 

@@ -6,7 +6,7 @@ import type { CommandContext } from "../systems/command-context";
 import { UserError } from "../command/errors";
 import { gvfxFor } from "../command/invocation";
 import { promptLine } from "../command/terminal";
-import { ConsulKv } from "../systems/consul/kv";
+import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
 import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim } from "./claims";
 import { withLocks, type ActiveClaim } from "./lock-lifetime";
@@ -37,7 +37,7 @@ function createOptions(connection: Connection): ClaimsOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
-    kv: new ConsulKv(addresses, token, transport),
+    kv: new ConsulCluster(addresses, token, transport),
     key: kvPaths(env.nomad.namespace).claims,
     by: `${userInfo().username}@${hostname()}`,
     gvfx: gvfxFor(env.name),

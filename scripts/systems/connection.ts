@@ -70,7 +70,7 @@ export interface Connection {
    */
   urls(what: string, services: readonly ServiceAddress[]): string[];
   /** Translates a cluster address, `host:port`, for this machine. @throws Error when it is not published */
-  reach(address: string): string;
+  translateAddress(address: string): string;
   /** Machines from which access can be tested, the operator's own among them. @throws Error when the environment has no tailnet */
   probeHosts(): readonly ProbeHost[];
   /** Reads /state from a worker's lease program. */
@@ -104,7 +104,7 @@ export interface CommandHints {
   /** Forces a new evaluation of a job. */
   readonly evaluation: (job: string) => string;
   /** Stops an allocation, so that Nomad reschedules it. */
-  readonly moved: (allocation: string) => string;
+  readonly reschedule: (allocation: string) => string;
   /** Shows the logs of a machine or one of its units. */
   readonly machine: (name: string, unit?: "nomad") => string;
   /** Diagnoses Consul's servers. @param name of an unhealthy server */

@@ -71,7 +71,7 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
 }
 
 /** What must never be printed. */
-export function secretsOf({ consulToken, vaultToken, vultrKey, tailscale, registry }: Credentials): string[] {
+export function listSecretValues({ consulToken, vaultToken, vultrKey, tailscale, registry }: Credentials): string[] {
   const ofTailscale =
     tailscale === undefined ? undefined : "apiKey" in tailscale ? tailscale.apiKey : tailscale.clientSecret;
   return [consulToken, vaultToken, vultrKey, ofTailscale, registry?.password].filter((secret) => secret !== undefined);

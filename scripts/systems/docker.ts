@@ -17,7 +17,7 @@ export class EngineError extends Error {
 export interface EngineResponse {
   readonly status: number;
   readonly output: string;
-  readonly complaint: string;
+  readonly stderr: string;
 }
 
 export interface EngineCall {
@@ -98,18 +98,18 @@ export class Engine {
       signal,
     });
     let output = "";
-    let complaint = "";
+    let stderr = "";
     child.stdout!.setEncoding("utf8").on("data", (text: string) => (output += text));
-    child.stderr!.setEncoding("utf8").on("data", (text: string) => (complaint += text));
+    child.stderr!.setEncoding("utf8").on("data", (text: string) => (stderr += text));
     // A program may end before it has read everything: its status tells whether that is an error.
     child.stdin?.on("error", () => undefined).end(input);
     const status = await new Promise<number>((done, failed) => {
       child.once("error", (error) => failed(this.toSpawnError(error)));
       child.once("close", (code) => done(code ?? 1));
     });
-    const reason = status === 0 ? undefined : classifyFailure(complaint);
-    if (reason) throw new EngineError(reason, explain(reason, complaint, this.within));
-    return { status, output, complaint };
+    const reason = status === 0 ? undefined : classifyFailure(stderr);
+    if (reason) throw new EngineError(reason, explain(reason, stderr, this.within));
+    return { status, output, stderr };
   }
 
   /**
@@ -117,9 +117,9 @@ export class Engine {
    * @throws EngineError with what the engine said
    */
   async text(args: readonly string[], options: EngineCall = {}): Promise<string> {
-    const { status, output, complaint } = await this.call(args, options);
+    const { status, output, stderr } = await this.call(args, options);
     if (status === 0) return output;
-    const detail = complaint.trim() || output.trim() || `status ${status}`;
+    const detail = stderr.trim() || output.trim() || `status ${status}`;
     throw new EngineError(
       /No such container|is not running|no such object/i.test(detail) ? "no-container" : "failed",
       `docker ${args.slice(0, 4).join(" ")} failed: ${detail}`,
@@ -132,7 +132,7 @@ export class Engine {
   }
 
   /** Runs the program with this process's own standard streams, and returns its status. An interrupt at the terminal ends that program, not this process. */
-  attached(args: readonly string[]): Promise<number> {
+  runInteractive(args: readonly string[]): Promise<number> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], { env: this.variables, stdio: "inherit" });
     const wait = (): void => undefined;
@@ -172,10 +172,10 @@ export class Engine {
   /** Those of the named containers that exist. */
   async inspect(names: readonly string[]): Promise<ContainerState[]> {
     if (names.length === 0) return [];
-    const { output, status, complaint } = await this.call(["container", "inspect", ...names]);
+    const { output, status, stderr } = await this.call(["container", "inspect", ...names]);
     // Missing ones fail the call; those that exist are printed all the same.
-    if (status !== 0 && !/No such container/i.test(complaint))
-      throw new EngineError("failed", `docker container inspect failed: ${complaint.trim()}`);
+    if (status !== 0 && !/No such container/i.test(stderr))
+      throw new EngineError("failed", `docker container inspect failed: ${stderr.trim()}`);
     return (JSON.parse(output || "[]") as Inspected[]).map((it) => ({
       id: it.Id,
       name: it.Name.replace(/^\//, ""),
@@ -206,19 +206,19 @@ export class Engine {
   }
 }
 
-function classifyFailure(complaint: string): "permission" | "not-running" | undefined {
-  if (/permission denied while trying to connect|connect: permission denied/i.test(complaint)) return "permission";
+function classifyFailure(stderr: string): "permission" | "not-running" | undefined {
+  if (/permission denied while trying to connect|connect: permission denied/i.test(stderr)) return "permission";
   if (
     /Cannot connect to the Docker daemon|failed to connect to the docker API|error during connect|context deadline exceeded|docker daemon is not running/i.test(
-      complaint,
+      stderr,
     )
   )
     return "not-running";
   return undefined;
 }
 
-function explain(reason: "permission" | "not-running", complaint: string, within: string | undefined): string {
-  const detail = `The engine's program said: ${complaint.trim().split("\n")[0]}`;
+function explain(reason: "permission" | "not-running", stderr: string, within: string | undefined): string {
+  const detail = `The engine's program said: ${stderr.trim().split("\n")[0]}`;
   if (within)
     return `the engine inside ${within} does not answer, so the tasks on it cannot be seen; what it says: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
   const fix = {

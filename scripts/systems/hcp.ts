@@ -36,7 +36,7 @@ const errorSchema = z.object({
 });
 
 /** A refusal, with the reasons that HCP Terraform gives. */
-export class HcpRefusal extends UnexpectedResponse {
+export class HcpError extends UnexpectedResponse {
   constructor(status: number, what: string, reasons: readonly string[]) {
     super(status, what);
     if (reasons.length > 0) this.message += `: ${reasons.join("; ")}`;
@@ -203,7 +203,7 @@ export class HcpClient {
       first.headers.location === undefined
         ? first
         : await request(new URL(first.headers.location, at).href, this.transport);
-    if (file.status !== 200) throw new HcpRefusal(file.status, what, parseErrors(file.text));
+    if (file.status !== 200) throw new HcpError(file.status, what, parseErrors(file.text));
     return file.text;
   }
 
@@ -308,7 +308,7 @@ export class HcpClient {
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     if (!accepted.includes(response.status))
-      throw new HcpRefusal(
+      throw new HcpError(
         response.status,
         what,
         parseErrors(response.text).map((reason) =>

@@ -61,14 +61,14 @@ export interface TransportOptions {
   /** @default 5 s */
   readonly connectTimeout?: Duration;
   /** @default 15 s */
-  readonly answerTimeout?: Duration;
+  readonly responseTimeout?: Duration;
 }
 
 export interface RequestOptions extends TransportOptions {
   readonly method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
-  /** Streams the body of a 200 response, of any size. {@link answerTimeout} then applies to each chunk. */
+  /** Streams the body of a 200 response, of any size. {@link responseTimeout} then applies to each chunk. */
   readonly onData?: (chunk: Buffer) => void;
 }
 
@@ -97,7 +97,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     signal,
     onData,
     connectTimeout = CONNECT_TIMEOUT,
-    answerTimeout = RESPONSE_TIMEOUT,
+    responseTimeout = RESPONSE_TIMEOUT,
   } = options;
   const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT.milliseconds, keepAlive: false };
   const agent = secure
@@ -121,9 +121,9 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     const responseTimer = setTimeout(
       () =>
         send.destroy(
-          new Unreachable("timeout", `${host} did not finish its answer within ${answerTimeout}`, connected),
+          new Unreachable("timeout", `${host} did not finish its answer within ${responseTimeout}`, connected),
         ),
-      answerTimeout.milliseconds,
+      responseTimeout.milliseconds,
     );
     const settle = (): void => {
       clearTimeout(connectTimer);

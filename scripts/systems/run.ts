@@ -32,10 +32,10 @@ export class RunFailed extends Error {
   constructor(
     readonly command: string,
     readonly status: number | string,
-    readonly said: string,
+    readonly transcript: string,
     log?: string,
   ) {
-    super(`${command} failed (${status}):\n${lastLines(said, 25)}${log ? `\nEverything it said: ${log}` : ""}`);
+    super(`${command} failed (${status}):\n${lastLines(transcript, 25)}${log ? `\nEverything it said: ${log}` : ""}`);
     this.name = "RunFailed";
   }
 }
@@ -69,12 +69,12 @@ export async function run(program: string, args: readonly string[], options: Run
   const stop = (): void => void child.kill("SIGINT");
   options.signal?.addEventListener("abort", stop, { once: true });
   let output = "";
-  let said = "";
+  let transcript = "";
   for (const stream of [child.stdout!, child.stderr!]) {
     stream.setEncoding("utf8");
     stream.on("data", (text: string) => {
       if (stream === child.stdout) output += text;
-      said += text;
+      transcript += text;
       if (log) appendFileSync(log, text);
       if (options.onLine) for (const line of text.split("\n")) if (line.trim()) options.onLine(line.trim());
     });
@@ -91,6 +91,6 @@ export async function run(program: string, args: readonly string[], options: Run
     child.once("close", (code, signal) => done(code ?? signal ?? "ended"));
   }).finally(() => options.signal?.removeEventListener("abort", stop));
   if (typeof status !== "number" || !accept.includes(status))
-    throw new RunFailed([program, ...args].slice(0, 6).join(" "), status, said, log);
+    throw new RunFailed([program, ...args].slice(0, 6).join(" "), status, transcript, log);
   return { status, output };
 }

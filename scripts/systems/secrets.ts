@@ -9,7 +9,7 @@ import { undeleteCommand } from "./vault";
  * Reads a secret from the variable of the same name, which works while Vault is down, or else from Vault.
  * @throws Error that says where it belongs
  */
-export async function secretValue(connection: Connection, field: string): Promise<string> {
+export async function readSecretValue(connection: Connection, field: string): Promise<string> {
   const given = connection.variables[field]?.trim();
   if (given) return given;
   const home = SECRETS.find((candidate) => candidate.field === field);

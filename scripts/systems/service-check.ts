@@ -14,7 +14,7 @@ export interface Service {
   /** That variable is set. */
   readonly caGiven?: boolean;
   /** Command that checks the service manually. */
-  readonly look: string;
+  readonly checkCommand: string;
 }
 
 /**
@@ -32,15 +32,15 @@ export async function checkService(service: Service, check: () => Promise<Outcom
 }
 
 function explainError(service: Service, error: unknown): Outcome {
-  const { name, address, look } = service;
+  const { name, address, checkCommand } = service;
   const hostname = new URL(address).hostname;
   const correct = service.public ? "" : `Correct ${address} in the environment file, or `;
   if (error instanceof UnexpectedResponse)
-    return inconclusive(error.message, `Look at it: ${look}; the server at ${address} may not be ${name}`);
+    return inconclusive(error.message, `Look at it: ${checkCommand}; the server at ${address} may not be ${name}`);
   if (error instanceof ZodError)
     return inconclusive(
       `${name} answered in a form that is not known`,
-      `Look at it: ${look}; the server at ${address} may not be ${name}, or has a version that this command does not know`,
+      `Look at it: ${checkCommand}; the server at ${address} may not be ${name}, or has a version that this command does not know`,
     );
   if (!(error instanceof Unreachable)) throw error;
   switch (error.reason) {
@@ -68,18 +68,18 @@ function explainError(service: Service, error: unknown): Outcome {
         ? explainNoEgress(service, error)
         : fail(
             error.message,
-            `Join this machine to the tailnet (tailscale status), see that its policy lets you reach ${address}, then: ${look}`,
+            `Join this machine to the tailnet (tailscale status), see that its policy lets you reach ${address}, then: ${checkCommand}`,
           );
     default:
       return service.public
         ? explainNoEgress(service, error)
-        : fail(error.message, `${correct}start ${name}; then: ${look}`);
+        : fail(error.message, `${correct}start ${name}; then: ${checkCommand}`);
   }
 }
 
 /** Without internet access, this machine cannot tell whether the service works. */
-function explainNoEgress({ look }: Service, error: Unreachable): Outcome {
-  return inconclusive(error.message, `Give this machine a way to the internet, then: ${look}`);
+function explainNoEgress({ checkCommand }: Service, error: Unreachable): Outcome {
+  return inconclusive(error.message, `Give this machine a way to the internet, then: ${checkCommand}`);
 }
 
 function explainUntrusted({ name, address, caVariable, caGiven }: Service, error: Unreachable): Outcome {

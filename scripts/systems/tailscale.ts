@@ -67,7 +67,7 @@ export class TailscaleClient {
   }
 
   /** What is wrong with a policy, the results of its own tests included; empty when it could be posted. Changes nothing. Scope policy_file:read. */
-  async policyFaults(policy: unknown): Promise<string[]> {
+  async validatePolicy(policy: unknown): Promise<string[]> {
     const response = await this.send("acl/validate", {
       method: "POST",
       body: JSON.stringify(policy),

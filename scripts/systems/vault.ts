@@ -17,7 +17,7 @@ export interface VaultHealth {
   readonly sealed: boolean;
   readonly standby: boolean;
   /** Why the server answers no requests, although it is unsealed. */
-  readonly apart: string | undefined;
+  readonly isolationReason: string | undefined;
   readonly version: string;
   readonly clock: ClockOffset | undefined;
 }
@@ -60,7 +60,7 @@ const secretSchema = z.object({
 export interface VaultSecret {
   /** String and number fields, as strings. Other fields are preserved on write. */
   readonly fields: Readonly<Record<string, string>>;
-  readonly beside?: Readonly<Record<string, unknown>>;
+  readonly otherFields?: Readonly<Record<string, unknown>>;
   /** For check-and-set. */
   readonly version: number;
   /** The latest version is deleted: nothing can be read, and version numbers continue from it. */
@@ -101,7 +101,7 @@ export class VaultClient {
       initialized: health.initialized,
       sealed: health.sealed,
       standby: health.standby,
-      apart: ISOLATION_REASONS[response.status],
+      isolationReason: ISOLATION_REASONS[response.status],
       version: health.version.replace(/\+.*$/, ""),
       clock: estimateClockOffset(health.server_time_utc, sentAt, Date.now()),
     };
@@ -148,7 +148,7 @@ export class VaultClient {
     const fields = all.filter(([, value]) => typeof value === "string" || typeof value === "number");
     return {
       fields: Object.fromEntries(fields.map(([name, value]) => [name, String(value)])),
-      beside: Object.fromEntries(all.filter(([, value]) => typeof value !== "string")),
+      otherFields: Object.fromEntries(all.filter(([, value]) => typeof value !== "string")),
       version: data.metadata.version,
     };
   }
@@ -164,7 +164,7 @@ export class VaultClient {
     fields: Readonly<Record<string, string>>,
     before: VaultSecret | undefined,
   ): Promise<void> {
-    const data = { ...before?.fields, ...before?.beside, ...fields };
+    const data = { ...before?.fields, ...before?.otherFields, ...fields };
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Writing Vault's secret ${path}`);
   }

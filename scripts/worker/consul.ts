@@ -6,12 +6,12 @@ import type { TransportOptions } from "../systems/http";
 import type { LeaseKeys, LeaseSources, SessionDetails } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
 import type { Side } from "../systems/sides";
-import { ConsulKv } from "../systems/consul/kv";
+import { ConsulCluster } from "../systems/consul/cluster";
 import { parseAllocationId } from "../systems/consul/client";
 
 export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
   readonly keys: LeaseSources["keys"];
-  private readonly consul: ConsulKv;
+  private readonly consul: ConsulCluster;
 
   /** @param addresses of several servers, or one; each request goes to the first that answers */
   constructor(
@@ -20,7 +20,7 @@ export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
     paths: Pick<KvPaths, "workerOwner" | "workerLease">,
     transport: TransportOptions = {},
   ) {
-    this.consul = new ConsulKv(addresses, token, transport);
+    this.consul = new ConsulCluster(addresses, token, transport);
     this.keys = { owner: paths.workerOwner, lease: paths.workerLease };
   }
 

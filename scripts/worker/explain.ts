@@ -2,7 +2,7 @@
 import { UnexpectedResponse } from "../systems/http";
 import { checkService } from "../systems/service-check";
 import type { LeaseAccess } from "./lease-access";
-import { KeysHidden } from "../systems/consul/kv";
+import { KeysHidden } from "../systems/consul/cluster";
 import { consulCurlHint } from "../systems/consul/client";
 
 const NEEDED = "the cutover operator's token: it reads both keys and writes the owner";
@@ -29,7 +29,7 @@ export async function unasked(
   }
   const { address, caVariable, caGiven } = access;
   const outcome = await checkService(
-    { name: "Consul", address, caVariable, caGiven, look: consulCurlHint(address) },
+    { name: "Consul", address, caVariable, caGiven, checkCommand: consulCurlHint(address) },
     () => Promise.reject(error as Error),
   ).catch(() => undefined);
   return outcome && outcome.verdict !== "pass" ? said(outcome.detail, outcome.mend) : (error as Error).message;

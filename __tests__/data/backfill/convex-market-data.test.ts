@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
-import { convexCalls, QueryFailed, type ConvexCalls } from "../../../scripts/data/backfill/convex-calls";
+import { convexCalls, QueryFailed, type ConvexCalls } from "../../../scripts/systems/convex/queries";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import { problem } from "../../command/problem";
 

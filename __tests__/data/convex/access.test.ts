@@ -6,7 +6,7 @@ import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { convexAccess, convexAddress } from "../../../scripts/systems/convex/access";
 import { adminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
-import { computeAdminKey, openAdminKey } from "../../../scripts/systems/convex/admin-key";
+import { computeAdminKey, decryptAdminKey } from "../../../scripts/systems/convex/admin-key";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
@@ -111,7 +111,7 @@ describe("Vault", () => {
     place();
     const made = await store().read();
     expect(made.stored).toBe(false);
-    expect(openAdminKey(made.key, secret)?.instance).toBe(instance);
+    expect(decryptAdminKey(made.key, secret)?.instance).toBe(instance);
     secrets.set("data/convex-admin", { OTHER: "kept" });
     await store().store(made.key);
     expect(secrets.get("data/convex-admin")).toEqual({ OTHER: "kept", CONVEX_ADMIN_KEY: made.key });
@@ -126,7 +126,7 @@ describe("Vault", () => {
     place(stale);
     const { key, stored } = await store().read();
     expect(stored).toBe(false);
-    expect(openAdminKey(key, secret)?.instance).toBe(instance);
+    expect(decryptAdminKey(key, secret)?.instance).toBe(instance);
   });
 
   test("a caller that may read only the key takes it as it is", async () => {

@@ -4,7 +4,7 @@ import { adminKey as doublesKey, isAdminKey } from "../../../lab/doubles/convex/
 import {
   computeAdminKey,
   instanceOfAdminKey,
-  openAdminKey,
+  decryptAdminKey,
   parseInstanceSecret,
 } from "../../../scripts/systems/convex/admin-key";
 
@@ -23,7 +23,7 @@ test("a key is what the double's own implementation makes of the same secret, ti
         const key = computeAdminKey(instance, of, issued, nonce);
         expect(key).toBe(doublesKey(instance, of, issued, nonce));
         expect(isAdminKey(key, instance, of)).toBe(true);
-        expect(openAdminKey(key, of)).toEqual({ instance, issued: new Date(issued * 1000) });
+        expect(decryptAdminKey(key, of)).toEqual({ instance, issued: new Date(issued * 1000) });
       },
     ),
     { numRuns: 30 },
@@ -34,7 +34,7 @@ const REAL = "tv-goldviewfx|011b1bf484444a736bf035408081f89e4c1d02aef9871c44138a
 const REAL_SECRET = parseInstanceSecret("0123456789abcdef".repeat(4));
 
 test("a key that Convex's own program made is known, and the same is made here", () => {
-  const opened = openAdminKey(REAL, REAL_SECRET)!;
+  const opened = decryptAdminKey(REAL, REAL_SECRET)!;
   expect(opened.instance).toBe("tv-goldviewfx");
   const nonce = Buffer.from(REAL.split("|")[1], "hex").subarray(1, 13);
   expect(computeAdminKey("tv-goldviewfx", REAL_SECRET, opened.issued.getTime() / 1_000, nonce)).toBe(REAL);
@@ -43,17 +43,17 @@ test("a key that Convex's own program made is known, and the same is made here",
 
 test("one that the release made is none: it is made anew", () => {
   const released = "i|01000000000000000000000000c2a3e9644eab01dbae370d33b1189fa002c3c573017b440b";
-  expect(openAdminKey(released, secret)).toBeUndefined();
+  expect(decryptAdminKey(released, secret)).toBeUndefined();
 });
 
 test("one bit changed, and the key opens no more; another secret opens none", () => {
   const key = computeAdminKey("legacy", secret);
-  expect(openAdminKey(key, createHash("sha256").update("another").digest())).toBeUndefined();
+  expect(decryptAdminKey(key, createHash("sha256").update("another").digest())).toBeUndefined();
   const [instance, hex] = key.split("|");
   fc.assert(
     fc.property(fc.integer({ min: 2, max: hex.length - 1 }), (at) => {
       const changed = (Number.parseInt(hex[at], 16) ^ 1).toString(16);
-      expect(openAdminKey(`${instance}|${hex.slice(0, at)}${changed}${hex.slice(at + 1)}`, secret)).toBeUndefined();
+      expect(decryptAdminKey(`${instance}|${hex.slice(0, at)}${changed}${hex.slice(at + 1)}`, secret)).toBeUndefined();
     }),
     { numRuns: 40 },
   );
@@ -73,7 +73,7 @@ test.each([
   `legacy|01${"ab".repeat(20)}`,
 ])("%p has not the form of a key", (text) => {
   expect(instanceOfAdminKey(text)).toBeUndefined();
-  expect(openAdminKey(text, secret)).toBeUndefined();
+  expect(decryptAdminKey(text, secret)).toBeUndefined();
 });
 
 test.each(["", "ab", "zz".repeat(32), "ab".repeat(33)])("the secret %p is refused without being repeated", (text) => {

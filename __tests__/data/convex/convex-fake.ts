@@ -71,8 +71,8 @@ export class ConvexFake {
     return new ConvexInstance(this.access(options.key), {
       signal: options.signal,
       retryEvery: Duration.ms(5),
-      patience: Duration.ms(200),
-      summariesPatience: Duration.ms(500),
+      retryTimeout: Duration.ms(200),
+      summariesTimeout: Duration.ms(500),
     });
   }
 

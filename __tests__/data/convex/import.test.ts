@@ -32,9 +32,9 @@ const run = (options: Partial<ImportOptions> = {}, signal?: AbortSignal) =>
   importSnapshot(fake.instance({ signal }), snapshot(), {
     recordFolder: join(folder, "imports"),
     partBytes: PART,
-    patience: Duration.ms(20),
+    retryTimeout: Duration.ms(20),
     retryEvery: Duration.ms(5),
-    lookEvery: Duration.ms(1),
+    pollInterval: Duration.ms(1),
     signal,
     ...options,
   });
@@ -81,7 +81,7 @@ test("a passing trouble is tried again within one run", async () => {
     let cuts = 0;
     return (line: string) => line === "POST /api/import/upload_part" && cuts++ < 1;
   })();
-  await expect(run({ patience: Duration.minutes(1) })).resolves.toMatchObject({ how: "imported" });
+  await expect(run({ retryTimeout: Duration.minutes(1) })).resolves.toMatchObject({ how: "imported" });
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
@@ -107,7 +107,7 @@ test("another file of the same name goes on with nothing", async () => {
 test("interrupted while the backend works: the next run follows that import, and begins none", async () => {
   fake.outcome = undefined;
   const stop = new AbortController();
-  const first = run({ say: (line) => void (line === "Importing" && stop.abort()) }, stop.signal);
+  const first = run({ log: (line) => void (line === "Importing" && stop.abort()) }, stop.signal);
   await expect(first).rejects.toThrow();
   fake.outcome = () => ({ state: "completed", num_rows_written: 7n });
   await expect(
@@ -201,7 +201,7 @@ test("after cuts at any requests, repeating the command imports the whole file, 
           return importSnapshot(own.instance({ signal: stop.signal }), snapshot(), {
             recordFolder: records,
             partBytes: PART,
-            lookEvery: Duration.ms(1),
+            pollInterval: Duration.ms(1),
             retryEvery: Duration.ms(1),
             signal: stop.signal,
           });

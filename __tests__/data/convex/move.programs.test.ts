@@ -164,7 +164,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     const { resumedParts } = await importSnapshot(at(nomad, "nomad"), report, {
       recordFolder: file("imports"),
       partBytes: 100_000,
-      patience: Duration.seconds(20),
+      retryTimeout: Duration.seconds(20),
     });
     expect(resumedParts).toBeGreaterThanOrEqual(2);
     expect(whole(await diffAgainst(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder }))).toBe(

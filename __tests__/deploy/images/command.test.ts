@@ -37,7 +37,7 @@ class World {
   engine = {
     call: async (args: readonly string[]) => {
       this.calls.push(args.slice(0, 3).join(" "));
-      const answer = (status: number, output = "", complaint = "") => ({ status, output, complaint });
+      const answer = (status: number, output = "", stderr = "") => ({ status, output, stderr });
       if (args[3]?.includes(".Architecture")) return answer(0, this.platform);
       if (args[0] === "image") {
         const image = this.local.get(args.at(-1)!);

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lab as labInput } from "../../../environments/lab";
 import { parseEnvironment } from "../../../environments/parse";
-import { deadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
-import { failedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";
+import { findDeadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
+import { findFailedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";
 import { whyCommand } from "../../../scripts/deploy/why/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -168,7 +168,7 @@ const here = (): Environment => ({ ...environment, nomad: { ...environment.nomad
 const nomad = (token = "reader") => new NomadApi({ addresses: [address], token, namespace: "gvfx" });
 
 test("a deployment that failed is found behind its revert, with version, check, image and what the allocation went through", async () => {
-  expect(await failedDeployment(nomad(), "gvfx-api")).toMatchObject({
+  expect(await findFailedDeployment(nomad(), "gvfx-api")).toMatchObject({
     version: 2,
     images: ["registry.example.com/backend@sha256:bad"],
     allocations: [{ id: "0123456789ab", node: "server-1" }],
@@ -176,13 +176,13 @@ test("a deployment that failed is found behind its revert, with version, check, 
 });
 
 test("a job whose newest deployment was taken has nothing to explain", async () => {
-  expect(await failedDeployment(nomad(), "gvfx-quiet")).toBeUndefined();
+  expect(await findFailedDeployment(nomad(), "gvfx-quiet")).toBeUndefined();
   // One that failed before, and was mended since.
-  expect(await failedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
+  expect(await findFailedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
 });
 
 test("a token that may not read is an error, not an empty answer", async () => {
-  await expect(failedDeployment(nomad("other"), "gvfx-api")).rejects.toMatchObject({ status: 403 });
+  await expect(findFailedDeployment(nomad("other"), "gvfx-api")).rejects.toMatchObject({ status: 403 });
 });
 
 test("the jobs that Terraform could not bring to health are read from what it said", () => {
@@ -225,7 +225,7 @@ test("gvfx why of a lab uses the lab's states, not the shell's variables, and re
 
 describe("a system job that failed", () => {
   test("is dead where its newest allocation failed and its node is well", async () => {
-    const dead = await deadAllocations(nomad(), "gvfx-gateway");
+    const dead = await findDeadAllocations(nomad(), "gvfx-gateway");
     expect(dead).toEqual([
       {
         job: "gvfx-gateway",
@@ -237,8 +237,8 @@ describe("a system job that failed", () => {
   });
 
   test("is no service, nor one that is not deployed, and a token that may not read is an error", async () => {
-    expect(await deadAllocations(nomad(), "gvfx-quiet")).toEqual([]);
-    await expect(deadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
+    expect(await findDeadAllocations(nomad(), "gvfx-quiet")).toEqual([]);
+    await expect(findDeadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
   });
 
   test("makes gvfx why exit with 1, and without it all is well", async () => {

@@ -2,7 +2,7 @@
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
 import { SECRETS } from "../../../contracts/secrets";
-import { openAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
+import { decryptAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
@@ -70,7 +70,7 @@ test("what follows from others is made of them", async () => {
     `postgres://gvfx:${vault.field("APP_DB_PASSWORD")}@gvfx-postgres.service.consul:5432/gvfx`,
   );
   expect(
-    openAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,
+    decryptAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,
   ).toBe(environment.dataPlane.convexInstance);
 });
 

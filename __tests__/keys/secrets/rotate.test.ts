@@ -3,7 +3,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/transcript";
 import { SECRETS } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
-import { openAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
+import { decryptAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { ROTATABLE } from "../../../scripts/keys/secrets/rotate";
 import { environment } from "../../jobs/worked-example";
@@ -148,7 +148,7 @@ test.each([
 test("what follows from a secret is made anew with it", async () => {
   await gvfxSecrets(["rotate", "INSTANCE_SECRET"]);
   expect(
-    openAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,
+    decryptAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,
   ).toBe(environment.dataPlane.convexInstance);
 });
 

@@ -93,7 +93,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   const operatorReaches = (name: string): Promise<boolean> =>
     request(`http://${ports.get(name)}/`, {
       connectTimeout: Duration.seconds(2),
-      answerTimeout: Duration.seconds(2),
+      responseTimeout: Duration.seconds(2),
     }).then(
       ({ status }) => status === 200,
       () => false,

@@ -109,7 +109,7 @@ describe("machines", () => {
   });
 
   test("what the engine refuses is not recorded, and what worked is", async () => {
-    engine.answers.set("stop gvfx-lab-consul-2", { status: 1, output: "", complaint: "no space left" });
+    engine.answers.set("stop gvfx-lab-consul-2", { status: 1, output: "", stderr: "no space left" });
     await expect(breaker().break("stop", ["consul"])).rejects.toThrow(
       /^consul-2: stopped .*: no space left\n.* lab heal$/,
     );
@@ -118,7 +118,7 @@ describe("machines", () => {
 
   test("what cannot be healed stays recorded", async () => {
     await breaker().break("stop", ["openbao"]);
-    engine.answers.set("start", { status: 1, output: "", complaint: "port is allocated" });
+    engine.answers.set("start", { status: 1, output: "", stderr: "port is allocated" });
     await expect(breaker().heal()).rejects.toThrow(/ lab heal\n.*port is allocated/);
     expect(ledger.read()).toHaveLength(1);
   });
@@ -225,7 +225,7 @@ describe("the network", () => {
   });
 
   test("can be slow only where the kernel can, and the message says what to do", async () => {
-    engine.answers.set("run", { status: 1, output: "", complaint: "gvfx: no netem" });
+    engine.answers.set("run", { status: 1, output: "", stderr: "gvfx: no netem" });
     await expect(breaker().break("slow", ["openbao"], { delay: Duration.ms(50) })).rejects.toThrow(
       /sch_netem.*modprobe/s,
     );
@@ -237,7 +237,7 @@ describe("the network", () => {
     engine.answers.set("run", {
       status: 125,
       output: "",
-      complaint: "docker: Error response from daemon: No such image: gvfx-lab/node:lab.",
+      stderr: "docker: Error response from daemon: No such image: gvfx-lab/node:lab.",
     });
     await expect(breaker().break("partition", ["openbao"])).rejects.toThrow("node scripts/lab/images.mjs node");
   });
@@ -320,11 +320,11 @@ describe("the ledger", () => {
 
 describe("a pause that the kernel refuses for a moment", () => {
   /** Refuses so often, for a reason. */
-  function refusing(times: number, complaint: string): EngineDouble {
+  function refusing(times: number, stderr: string): EngineDouble {
     let left = times;
     return new (class extends EngineDouble {
       override async call(args: readonly string[]) {
-        if (args[0] === "pause" && left-- > 0) return { status: 1, output: "", complaint };
+        if (args[0] === "pause" && left-- > 0) return { status: 1, output: "", stderr };
         return super.call(args);
       }
     })(machines.map(({ container }) => container));

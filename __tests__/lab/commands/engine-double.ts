@@ -1,6 +1,6 @@
 import { Engine, type ContainerState, type EngineResponse } from "../../../scripts/systems/docker";
 
-const ok = (output = ""): EngineResponse => ({ status: 0, output, complaint: "" });
+const ok = (output = ""): EngineResponse => ({ status: 0, output, stderr: "" });
 
 /** A double of the engine: containers in memory, every call kept. */
 export class EngineDouble extends Engine {
@@ -62,7 +62,7 @@ export class EngineDouble extends Engine {
           .join("\n"),
       );
     if (verb === "run") return ok();
-    if (!this.containers.has(name)) return { status: 1, output: "", complaint: `Error: No such container: ${name}` };
+    if (!this.containers.has(name)) return { status: 1, output: "", stderr: `Error: No such container: ${name}` };
     const changes: Readonly<Record<string, Partial<ContainerState>>> = {
       stop: { running: false },
       kill: { running: false },
@@ -100,6 +100,6 @@ export class EngineDouble extends Engine {
         },
       })),
     );
-    return found.length === names.length ? ok(output) : { status: 1, output, complaint: "Error: No such container" };
+    return found.length === names.length ? ok(output) : { status: 1, output, stderr: "Error: No such container" };
   }
 }

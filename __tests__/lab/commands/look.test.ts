@@ -224,7 +224,7 @@ describe("exec", () => {
   );
 
   test("hands the exit status on", async () => {
-    expect(await engineOf("exit 7").attached(["exec"])).toBe(7);
+    expect(await engineOf("exit 7").runInteractive(["exec"])).toBe(7);
   });
 });
 

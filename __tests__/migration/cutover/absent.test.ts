@@ -1,7 +1,8 @@
 /** Every gate of the cutover and the rollback stops when the thing it wants is absent, although nothing reports an error. */
 import { spawnSync } from "node:child_process";
 import { Duration } from "../../../contracts/units";
-import { overall, type CoverageReport } from "../../../scripts/data/backfill/report";
+import { worstVerdict } from "../../../scripts/command/verdict";
+import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { foldChecks } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
@@ -15,7 +16,7 @@ import { all, FORWARD, perform, SETTINGS } from "./procedure";
 const doNothing = async (): Promise<void> => undefined;
 const NO_CHECKS = foldChecks([], "gvfx doctor");
 const NO_REQUESTS = { requests: 0, failed: 0, bySide: { nomad: 0, legacy: 0 } };
-const NO_CELLS = { verdict: overall([]), cells: [], pairs: [] } as unknown as CoverageReport;
+const NO_CELLS = { verdict: worstVerdict([]), cells: [], pairs: [] } as unknown as CoverageReport;
 const MINUTE = Duration.minutes(1);
 const NAMES = { worker: "worker", api: "api" };
 

@@ -3,9 +3,8 @@ import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
 import { announcer } from "../../../scripts/migration/data-move/world/announce";
-import { legacyApi } from "../../../scripts/migration/data-move/world/api";
+import { legacyApi, TradingImpossible } from "../../../scripts/systems/app/trading";
 import { consulKeys } from "../../../scripts/migration/data-move/world/keys";
-import { TradingImpossible } from "../../../scripts/migration/data-move/world";
 import { problem } from "../../command/problem";
 
 interface Heard {

@@ -3,14 +3,8 @@ import { createHash } from "node:crypto";
 import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { setsKey } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import {
-  TradingImpossible,
-  type Clock,
-  type ConvexSide,
-  type Evidence,
-  type KillSwitch,
-  type World,
-} from "../../../scripts/migration/data-move/world";
+import type { Clock, ConvexSide, Evidence, World } from "../../../scripts/migration/data-move/world";
+import { TradingImpossible, type KillSwitch } from "../../../scripts/systems/app/trading";
 import type { Writer } from "../../../scripts/systems/legacy/types";
 import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
@@ -304,7 +298,7 @@ export class FakeWorld implements World {
 
   private writer(
     name: Writer,
-  ): World["host"] extends { look(): Promise<infer S> }
+  ): World["host"] extends { inspect(): Promise<infer S> }
     ? S extends { writers: Readonly<Record<Writer, infer W>> }
       ? W
       : never

@@ -22,7 +22,7 @@ import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { validate } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
 import type { Evidence, World } from "../../../scripts/migration/data-move/world";
-import { legacyApi } from "../../../scripts/migration/data-move/world/api";
+import { legacyApi } from "../../../scripts/systems/app/trading";
 import { appSource } from "../../../scripts/migration/data-move/world/app-source";
 import { checkedSnapshots } from "../../../scripts/migration/data-move/world/checked-snapshots";
 import { convexSide } from "../../../scripts/migration/data-move/world/convex-side";

@@ -8,11 +8,11 @@ import type { Environment } from "../../../environments/schema";
 import { request } from "../../systems/http";
 import type { Connection } from "../../systems/connection";
 import { resolveSideUrls, type Side } from "../../systems/sides";
-import { secretValue } from "../../systems/secrets";
+import { readSecretValue } from "../../systems/secrets";
 import { convexAccess } from "../../systems/convex/access";
-import { appApi, type AppApi } from "./app-api";
+import { appApi, type AppApi } from "../../systems/app/ingestion";
 import { appDatabase } from "./app-database";
-import { convexCalls } from "./convex-calls";
+import { convexCalls } from "../../systems/convex/queries";
 import { convexMarketData } from "./convex-market-data";
 import type { MarketData } from "./market-data";
 import { postgresMarketData } from "./postgres-market-data";
@@ -59,7 +59,7 @@ async function answering(addresses: readonly string[], signal: AbortSignal | und
     try {
       const { status } = await request(`${address}/health`, {
         connectTimeout: HEALTH_TIMEOUT,
-        answerTimeout: HEALTH_TIMEOUT,
+        responseTimeout: HEALTH_TIMEOUT,
         signal,
       });
       if (status === 200) return address;
@@ -79,7 +79,7 @@ async function answering(addresses: readonly string[], signal: AbortSignal | und
 
 /** An app that is given no API_TOKEN takes every call: legacy may run so. */
 export async function apiToken(connection: Connection, side: Side): Promise<string | undefined> {
-  return side === "legacy" ? connection.variables[TOKEN]?.trim() || undefined : secretValue(connection, TOKEN);
+  return side === "legacy" ? connection.variables[TOKEN]?.trim() || undefined : readSecretValue(connection, TOKEN);
 }
 
 /** How long the app lets an ingest be before it takes it for dead: as it is deployed, or the app's default. */

@@ -1,7 +1,7 @@
 /** One call of the app's ingest for one pair: when to make it, how it ended, and whether it wrote to the expected database. */
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import type { AppApi, IngestAnswer, IngestCall } from "./app-api";
+import type { AppApi, IngestResult, IngestCall } from "../../systems/app/ingestion";
 import { followCall, runOf, whenIdle, type MadeCall, type Waiting } from "./follow";
 import type { BackfillJournal, PairOutcome } from "./journal";
 import type { MarketData } from "./market-data";
@@ -89,7 +89,7 @@ export async function makeCall(
 }
 
 async function settle(
-  answer: IngestAnswer,
+  answer: IngestResult,
   made: MadeCall,
   pair: string,
   api: AppApi,

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
-import type { ConvexCalls } from "./convex-calls";
+import type { ConvexCalls } from "../../systems/convex/queries";
 import { LOCK_FEED, type CandleEdges, type IngestionRun, type MarketData } from "./market-data";
 
 /** Rows of a page: a fourth of what Convex lets one function read, so wide rows fit too. */

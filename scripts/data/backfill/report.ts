@@ -61,4 +61,3 @@ export interface CoverageReport {
   readonly cells: readonly CoverageCell[];
 }
 
-export { worstVerdict as overall } from "../../command/verdict";

@@ -157,7 +157,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
             ? await importByCli(instance, cli, file, { mayReplace, progress })
-            : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, say }),
+            : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, log: say }),
           runs: options.leaveRuns ? undefined : await closeRunningRuns(instance),
         }));
         const against = await validateFileAgainst(connection, report, to, { ...convexOf(task), progress });

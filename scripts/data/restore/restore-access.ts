@@ -4,7 +4,7 @@ import { imageReference, type ImageLock, type ImageRole } from "../../../contrac
 import { SECRETS } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
-import { secretValue } from "../../systems/secrets";
+import { readSecretValue } from "../../systems/secrets";
 import type { SshTarget } from "../../systems/ssh";
 import { withoutCredentials } from "../../systems/credentials";
 import type { Variables } from "../../command/io";
@@ -35,7 +35,7 @@ export interface RestoreAccess {
 export function restoreAccess(connection: Connection): RestoreAccess {
   const { env } = connection;
   const images = lockOf(env);
-  const secret = (field: string): Promise<string> => secretValue(connection, field);
+  const secret = (field: string): Promise<string> => readSecretValue(connection, field);
   return {
     images,
     references: ROLES.map((role) => imageReference(env.images[role], images[role])),

@@ -7,7 +7,7 @@ import { withoutSecrets } from "./secrets";
 
 /** Why there is no plan, and which protected resources it would have destroyed. @param paths construct path and Nomad job of each address */
 export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
-  const said = error instanceof RunFailed ? plain(error.said) : errorMessage(error);
+  const said = error instanceof RunFailed ? plain(error.transcript) : errorMessage(error);
   const refused = [...said.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
     ([, address]) => {
       const [type, name] = address.split(".");

@@ -8,7 +8,7 @@ import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { gvfxFor } from "../../command/invocation";
 import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
-import { formerStates, leftFiles } from "../../systems/terraform/former-states";
+import { findFormerStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
 import { initializeHcp } from "./init";
 import { moveStates } from "./move";
 import { hostTokenVariable } from "../../systems/terraform/token";
@@ -102,7 +102,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
         const { env, write } = task;
         const { backend, token } = login(task, "may write states");
         const gvfx = gvfxFor(env.name);
-        const states = formerStates(env, from);
+        const states = findFormerStates(env, from);
         await moveStates({
           client: client(backend, token),
           workspacePrefix: backend.workspacePrefix,
@@ -111,7 +111,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           say: write,
         }).catch(refusedTo(backend));
         if (states.length === 0) write("no state is in a file any more");
-        const left = leftFiles(env, from);
+        const left = findLeftoverStateFiles(env, from);
         if (left.length > 0)
           write(
             `Next:\n  ${gvfx} diff\n  shred -u ${left.join(" ")}\n` +

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { parseJson } from "../../command/json";
 import { pluralize } from "../../command/format";
-import { HcpRefusal, type HcpClient } from "../../systems/hcp";
+import { HcpError, type HcpClient } from "../../systems/hcp";
 import { MOVED, type FormerState } from "../../systems/terraform/former-states";
 import { UserError } from "../../command/errors";
 
@@ -50,7 +50,7 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
   for (const { stack, file, workspace, id, text, state, there } of looks as Look[]) {
     if (there === undefined) {
       await client.writeState(id, text, state).catch((error: unknown) => {
-        if (!(error instanceof HcpRefusal) || error.status !== 409) throw error;
+        if (!(error instanceof HcpError) || error.status !== 409) throw error;
         throw new Error(
           `${stack} was not moved: ${error.message}\nFix: wait until what holds workspace ${workspace} has ended, or unlock it in HCP Terraform, and run this again`,
           { cause: error },

@@ -118,12 +118,12 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
           logError,
         );
         for (const role of only) {
-          const { status, complaint } = await engine.call([
+          const { status, stderr } = await engine.call([
             "tag",
             `tv-goldviewfx-${APP[role]}:${tag}`,
             `${env.images[role]}:${tag}`,
           ]);
-          if (status !== 0) throw new Error(`the built image of ${role} is not in the engine: ${complaint.trim()}`);
+          if (status !== 0) throw new Error(`the built image of ${role} is not in the engine: ${stderr.trim()}`);
           write(`${env.images[role]}:${tag}`);
         }
       }),
@@ -219,9 +219,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
           ["pull", `${origin}@${selected}`, `--platform=${platform}`],
           ["tag", `${origin}@${selected}`, reference],
         ]) {
-          const { status, complaint } = await engine.call(args);
-          if (status !== 0)
-            throw new Error(`docker ${args[0]} of ${from} failed: ${complaint.trim().split("\n").at(-1)}`);
+          const { status, stderr } = await engine.call(args);
+          if (status !== 0) throw new Error(`docker ${args[0]} of ${from} failed: ${stderr.trim().split("\n").at(-1)}`);
         }
         const pushed = await pushImage(reference, push(task));
         pin(task, new Map([[role, { digest: pushed.digest, source: `copy of ${from}` }]]));

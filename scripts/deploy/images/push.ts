@@ -97,10 +97,10 @@ async function pushed4times(
   { engine, say, wait }: Omit<PushOptions, "registry" | "platform">,
 ): Promise<string> {
   for (let tries = 1; ; tries++) {
-    const { status, output, complaint } = await engine.call(["push", reference]);
+    const { status, output, stderr } = await engine.call(["push", reference]);
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];
     if (status === 0 && digest) return digest;
-    const why = (complaint || output).trim().split("\n").at(-1) ?? `status ${status}`;
+    const why = (stderr || output).trim().split("\n").at(-1) ?? `status ${status}`;
     if (tries === TRIES || /denied|unauthorized|authentication required/i.test(why))
       throw new Error(
         `${reference} could not be pushed: ` +

@@ -7,8 +7,8 @@ import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { commandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
-import { deadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
-import { formatFailedDeployment, failedDeployment } from "../../systems/nomad/failed-deployments";
+import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
+import { formatFailedDeployment, findFailedDeployment } from "../../systems/nomad/failed-deployments";
 
 export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createActionFactory(environment, io);
@@ -27,8 +27,8 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         const nomad = new NomadApi(connection.nomad("reader"));
         const asked = jobs.length > 0 ? jobs : jobsOf(env);
         const [deployments, deaths] = await Promise.all([
-          Promise.all(asked.map((job) => failedDeployment(nomad, job))),
-          Promise.all(asked.map((job) => deadAllocations(nomad, job))),
+          Promise.all(asked.map((job) => findFailedDeployment(nomad, job))),
+          Promise.all(asked.map((job) => findDeadAllocations(nomad, job))),
         ]);
         const failures = deployments.filter((failure) => failure !== undefined);
         const dead = deaths.flat();

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
-import { convexCalls } from "../../data/backfill/convex-calls";
+import { convexCalls } from "../../systems/convex/queries";
 import { apiAddresses, backfillAccess } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
 import { labBreaker } from "../../lab/break/command";
@@ -103,13 +103,13 @@ export function drillWorld(connection: Connection, signal: AbortSignal): Inferen
 }
 
 async function answers(url: string): Promise<void> {
-  const { status } = await requestApp(url, { answerTimeout: ANSWER_TIMEOUT, side: "nomad" });
+  const { status } = await requestApp(url, { responseTimeout: ANSWER_TIMEOUT, side: "nomad" });
   if (status !== 200) throw new Error(`answered ${status}`);
 }
 
 /** @returns the answer's body */
-async function post(url: string, body: object, answerTimeout: Duration): Promise<string> {
-  const { status, text } = await requestApp(url, { body, answerTimeout });
+async function post(url: string, body: object, responseTimeout: Duration): Promise<string> {
+  const { status, text } = await requestApp(url, { body, responseTimeout });
   if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
   return text;
 }
@@ -141,7 +141,7 @@ const candles = () =>
 function convexFiles(address: string, signal: AbortSignal): Files {
   const calls = convexCalls(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
-    const { status, text } = await callFunction(address, kind, path, args, { answerTimeout: ANSWER_TIMEOUT });
+    const { status, text } = await callFunction(address, kind, path, args, { responseTimeout: ANSWER_TIMEOUT });
     const answer =
       status === 200 ? (JSON.parse(text) as { status: string; value?: unknown; errorMessage?: string }) : undefined;
     if (answer?.status !== "success")
@@ -160,7 +160,7 @@ function convexFiles(address: string, signal: AbortSignal): Files {
       const url = (await calls.query("storage:getFileUrl", { storageId: id })) as string | null;
       if (url === null) return undefined;
       // The address that Convex gives is the cluster's own.
-      const { status, text } = await request(`${address}${new URL(url).pathname}`, { answerTimeout: ANSWER_TIMEOUT });
+      const { status, text } = await request(`${address}${new URL(url).pathname}`, { responseTimeout: ANSWER_TIMEOUT });
       if (status === 404) return undefined;
       if (status !== 200) throw new Error(`the file answered ${status}`);
       return text;

@@ -18,11 +18,11 @@ interface Seen {
   readonly reached: boolean;
 }
 
-/** @param vantagesOf where to look from. @default what the environment's door has */
+/** @param listProbeHosts where to look from. @default what the environment's connection has */
 export function registerAccess(
   drill: Command,
   run: ActionFactory,
-  vantagesOf: (connection: Connection) => readonly ProbeHost[] = (connection) => connection.probeHosts(),
+  listProbeHosts: (connection: Connection) => readonly ProbeHost[] = (connection) => connection.probeHosts(),
 ): void {
   drill
     .command("access")
@@ -41,7 +41,7 @@ Exit status: 0 when everything was as the policy says, 1 when not.`,
         const env = onTailnet(given);
         const policy = tailnetPolicy(env);
         const machines = tailnetMachines(env);
-        const probeHosts = vantagesOf(connection);
+        const probeHosts = listProbeHosts(connection);
         const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines) }));
         const first = await reachedBy(looks, signal);
         for (const { from, attempts } of looks) say(`${from.name}: ${attempts.length} connections tried`);

@@ -11,7 +11,7 @@ import { connect } from "../../systems/connect";
 import { json, request } from "../../systems/http";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { NomadOperator } from "../../systems/nomad/operator";
-import { secretValue } from "../../systems/secrets";
+import { readSecretValue } from "../../systems/secrets";
 import { openLabScene, published } from "../lab-scene";
 import { original, withVersion } from "../job-variants";
 import { WELL_WITHIN, type RecoveryScene } from "./cell";
@@ -40,7 +40,7 @@ export async function openRecovery(
   );
   const gateways = nodes.map((node) => published(node, env.ports.api));
   const breaker = labBreaker(env, lab, engine);
-  const token = await secretValue(connect(env), "API_TOKEN");
+  const token = await readSecretValue(connect(env), "API_TOKEN");
   const { scene, close, workers } = await openLabScene(env, lab, { signal, say });
   const operator = new NomadOperator(connect(env).nomad("operator"));
   const versions = new Set<string>();

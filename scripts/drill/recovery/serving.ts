@@ -19,7 +19,7 @@ export async function measureNotServing(
 ): Promise<number> {
   const probe = async (gateway: string): Promise<void> => {
     const headers = { authorization: `Bearer ${token}` };
-    const { status } = await request(gateway + PATH, { headers, answerTimeout: ANSWER_TIMEOUT });
+    const { status } = await request(gateway + PATH, { headers, responseTimeout: ANSWER_TIMEOUT });
     if (status !== 200) throw new Error(`${gateway} answered ${status}`);
   };
   let longest = 0;

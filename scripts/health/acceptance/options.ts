@@ -14,7 +14,7 @@ import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
 import type { SectionsExpected, SectionsOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
-import { ConsulKv } from "../../systems/consul/kv";
+import { ConsulCluster } from "../../systems/consul/cluster";
 
 /** The worker flushes its stream every second (BINGX_WS_FLUSH_INTERVAL_MS of the contract), and polls what it does not stream once a minute. */
 const APART = Duration.seconds(15);
@@ -78,7 +78,7 @@ async function convexOf(connection: Connection, side: Side): Promise<Side> {
   const moved = async (): Promise<boolean> => {
     const { addresses, token, transport } = connection.consul();
     const key = `${kvPaths(connection.env.nomad.namespace).evidence}/data-move`;
-    return (await new ConsulKv(addresses, token, transport).read(key))?.value === "pass";
+    return (await new ConsulCluster(addresses, token, transport).read(key))?.value === "pass";
   };
   return (await moved().catch(() => false)) ? "nomad" : side;
 }

@@ -100,7 +100,7 @@ function candlesCheck(
 
 /** Always asks Nomad's side, also while traffic goes to legacy: legacy has its own pages. */
 const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
-  requestApp(url, { side: "nomad", token, signal, answerTimeout: ANSWER_TIMEOUT });
+  requestApp(url, { side: "nomad", token, signal, responseTimeout: ANSWER_TIMEOUT });
 
 async function every(
   urls: readonly string[],

@@ -204,7 +204,7 @@ const counted =
 
 /** The gateway sends a read to the side that the header names, not to the side of its switch, and says which side answered. Legacy is asked directly. */
 async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
-  const answer = await requestApp(url, { side, token, signal, answerTimeout: ANSWER_TIMEOUT });
+  const answer = await requestApp(url, { side, token, signal, responseTimeout: ANSWER_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
   if (side === "nomad" && answeredBy !== side)
     throw new Error(`answered ${answer.status} by ${answeredBy ?? "the gateway itself"}, and not by ${side}`);

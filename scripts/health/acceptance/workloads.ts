@@ -19,7 +19,7 @@ export async function perfWorkloads(connection: Connection, side: Side): Promise
     id,
     title,
     async once(signal) {
-      const { status } = await requestApp(url, { side, token: bearer, signal, answerTimeout: ANSWER_TIMEOUT });
+      const { status } = await requestApp(url, { side, token: bearer, signal, responseTimeout: ANSWER_TIMEOUT });
       if (status !== 200) throw new Error(`${url} answered ${status}`);
     },
   });

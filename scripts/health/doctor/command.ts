@@ -19,7 +19,7 @@ import { tailnetChecks } from "./checks/tailnet";
 import { vaultChecks } from "./checks/vault";
 import { vultrChecks } from "./checks/vultr";
 import { API_ADDRESSES, createContext, type ApiAddresses } from "./context";
-import { secretsOf, withoutCredentials } from "../../systems/credentials";
+import { listSecretValues, withoutCredentials } from "../../systems/credentials";
 import { notChecked } from "./not-checked";
 import { NO_PROGRESS, terminalProgress } from "./progress";
 import { EXIT_CODES, jsonReport, redacted, textReport } from "./report";
@@ -103,12 +103,12 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
               apis,
               sshVariables: withoutCredentials(variables),
               identityFile: nowhere ? undefined : connection.identityFile(),
-              reach: connection.reach,
+              reach: connection.translateAddress,
             }),
             { signal: run.signal, onResult: progress.onResult },
           );
           await progress.done();
-          const results = seen.map((result) => redacted(result, secretsOf(credentials)));
+          const results = seen.map((result) => redacted(result, listSecretValues(credentials)));
           write((json ? jsonReport : textReport)(env.name, results, nowhere ? [] : notChecked(env)));
           return signal.aborted ? EXIT.interrupted : EXIT_CODES[verdictOf(results)];
         } finally {

@@ -16,7 +16,7 @@ import { chosen, jobNamed, runningTasks } from "./tasks";
 export interface InsideDependencies extends CommandIo {
   /** @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
-  /** @default Nomad, by the environment's own door */
+  /** @default Nomad, by the environment's connection */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations" | "taskLog">;
   /** Runs a shell script on a node, and gives each line of it. @default by SSH */
   readonly script?: (

@@ -25,11 +25,11 @@ const CLEAR = "\u001b[H\u001b[2J";
 export interface StatusDependencies extends CommandIo {
   /** Whether each look takes the place of the one before. @default at a terminal */
   readonly terminal?: boolean;
-  /** @default by the environment's own door */
+  /** @default by the environment's connection */
   readonly look?: (connection: Connection) => Promise<PlatformStatus>;
-  /** @default by the environment's own door */
+  /** @default by the environment's connection */
   readonly past?: (connection: Connection) => Promise<NomadHistory>;
-  /** @default by the environment's own door */
+  /** @default by the environment's connection */
   readonly told?: typeof readAlertHistory;
 }
 

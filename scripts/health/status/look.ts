@@ -52,7 +52,7 @@ export async function seen<T>(ask: () => Promise<T>): Promise<Seen<T>> {
 async function gatewaySeen(gateway: PlatformSources["gateways"][number]): Promise<PlatformSeen["gateways"][number]> {
   const { node } = gateway;
   if ("problem" in gateway) return gateway;
-  const answer = await seen(() => request(`${gateway.url}/health`, { answerTimeout: GATEWAY_ANSWERS }));
+  const answer = await seen(() => request(`${gateway.url}/health`, { responseTimeout: GATEWAY_ANSWERS }));
   if ("error" in answer) return { node, problem: answer.error };
   return { node, problem: answer.value.status === 200 ? undefined : `GET /health answers ${answer.value.status}` };
 }

@@ -115,7 +115,11 @@ function missingJobs(jobs: readonly JobStatus[], { deploy }: CommandHints): Prob
 }
 
 /** After a lost node all copies of a service are on the other one, until the guardian spreads them again. */
-function together({ nomad, expected }: PlatformSeen, jobs: readonly JobStatus[], { moved }: CommandHints): Problem[] {
+function together(
+  { nomad, expected }: PlatformSeen,
+  jobs: readonly JobStatus[],
+  { reschedule: moved }: CommandHints,
+): Problem[] {
   const takes = ({ name, status, eligible, draining }: NomadNode): boolean =>
     expected.nodes.includes(name) && status === "ready" && eligible && !draining;
   if ("error" in nomad || nomad.value.nodes.filter(takes).length < 2) return [];

@@ -10,7 +10,7 @@ import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import type { PlatformSources } from "./look";
 
 /** For a tailnet: a healthy service answers sooner, and the operator waits for the slowest one. */
-const BOUNDS = { connectTimeout: Duration.seconds(2), answerTimeout: Duration.seconds(5) } as const;
+const BOUNDS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
 
 export function platformSources(connection: Connection): PlatformSources {
   const { env } = connection;

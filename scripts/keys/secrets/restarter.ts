@@ -11,7 +11,7 @@ import type { Connection } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
 import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
-import { ConsulKv } from "../../systems/consul/kv";
+import { ConsulCluster } from "../../systems/consul/cluster";
 
 /** A backup of everything, and the check of its repository. */
 const RUN_WITHIN = Duration.minutes(30);
@@ -21,7 +21,7 @@ const LOOK_EVERY = Duration.seconds(2);
 export function operatorRestarter(connection: Connection): Restarter {
   const nomad = new NomadOperator(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
-  const consul = new ConsulKv(addresses, token, transport);
+  const consul = new ConsulCluster(addresses, token, transport);
   const lease = leaseAccess(connection);
   const clock = { now: () => performance.now(), wait: async (ms: number) => void (await pause(ms)) };
 
@@ -30,7 +30,7 @@ export function operatorRestarter(connection: Connection): Restarter {
   return {
     async copies(job) {
       const [copies, registered, ...services] = await Promise.all([
-        nomad.wanted(job),
+        nomad.desiredAllocations(job),
         nomad.job(job),
         ...servicesOf(job).map(passing),
       ]);

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { Secret } from "../../../contracts/secrets";
 import { appDatabaseUrl } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
-import { computeAdminKey, openAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
+import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 
 /** Fields whose form another program prescribes. */
 const FORMS: Readonly<Record<string, () => string>> = {
@@ -46,7 +46,7 @@ const DERIVATIONS: Readonly<Record<string, Derivation>> = {
       computeAdminKey(env.dataPlane.convexInstance, parseInstanceSecret(INSTANCE_SECRET)),
     // Two keys made from one secret differ: each contains its creation time.
     fits: (value, env, { INSTANCE_SECRET }) =>
-      openAdminKey(value, parseInstanceSecret(INSTANCE_SECRET))?.instance === env.dataPlane.convexInstance,
+      decryptAdminKey(value, parseInstanceSecret(INSTANCE_SECRET))?.instance === env.dataPlane.convexInstance,
   },
 };
 

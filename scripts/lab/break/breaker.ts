@@ -76,7 +76,7 @@ const FREEZE_ATTEMPTS = 4;
 const FREEZE_AGAIN_AFTER = Duration.ms(500);
 
 /** One action, and its record when the fault lasts. */
-interface Deed {
+interface Injection {
   readonly title: string;
   readonly record?: Broken;
   readonly act: () => Promise<void>;
@@ -104,34 +104,34 @@ export class Breaker {
   ): Promise<Broken[]> {
     const group = (target: Target): string | undefined =>
       names.includes(CONSUL) && target.kind === "machine" && target.machine.role === "consul" ? CONSUL : undefined;
-    const deeds = (
+    const injections = (
       await Promise.all(
         targetsOf(names, this.props.machines).map(async (target) =>
-          (await this.deeds(action, target, options)).map((deed) =>
-            deed.record && group(target) ? { ...deed, record: { ...deed.record, group: group(target) } } : deed,
+          (await this.planInjections(action, target, options)).map((injection) =>
+            injection.record && group(target) ? { ...injection, record: { ...injection.record, group: group(target) } } : injection,
           ),
         ),
       )
     ).flat();
     const before = this.ledger.read();
     const holding = await Promise.all(
-      deeds.map(
+      injections.map(
         async ({ record }) =>
           record !== undefined && before.some((entry) => sameFault(entry, record)) && this.holds(record),
       ),
     );
-    const fresh = deeds.filter((_, index) => !holding[index]);
-    for (const { title } of deeds.filter((_, index) => holding[index])) tell(`${title}: is so already`);
+    const fresh = injections.filter((_, index) => !holding[index]);
+    for (const { title } of injections.filter((_, index) => holding[index])) tell(`${title}: is so already`);
     await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
     // All at once: three servers that stop one after the other are another fault.
     const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), tell(title))));
     const failed = results.flatMap((result, index) =>
-      result.status === "rejected" ? [{ deed: fresh[index], error: result.reason as Error }] : [],
+      result.status === "rejected" ? [{ injection: fresh[index], error: result.reason as Error }] : [],
     );
-    for (const { deed } of failed) if (deed.record) await this.ledger.remove(deed.record);
+    for (const { injection } of failed) if (injection.record) await this.ledger.remove(injection.record);
     if (failed.length > 0)
       throw new Error(
-        failed.map(({ deed, error }) => `${deed.title} did not work: ${error.message}`).join("\n") +
+        failed.map(({ injection, error }) => `${injection.title} did not work: ${error.message}`).join("\n") +
           (failed.length < fresh.length
             ? "\nThe rest worked and is recorded; undo it with: npm run gvfx -- lab heal"
             : ""),
@@ -188,9 +188,9 @@ export class Breaker {
     return this.props.machines.find((machine) => machine.container === container)?.name ?? container;
   }
 
-  private async deeds(action: Action, target: Target, options: BreakOptions): Promise<Deed[]> {
-    if (target.kind === "machine") return [this.machineDeed(action, target.machine, options)];
-    if (target.kind === "job") return this.jobDeeds(action, target.name, options);
+  private async planInjections(action: Action, target: Target, options: BreakOptions): Promise<Injection[]> {
+    if (target.kind === "machine") return [this.planMachineInjection(action, target.machine, options)];
+    if (target.kind === "job") return this.planJobInjections(action, target.name, options);
     if (action !== "partition")
       throw new Error(
         `${NOMAD_SERVERS} can only be partitioned (from each other, so there is no quorum): ` +
@@ -215,7 +215,7 @@ export class Breaker {
     );
   }
 
-  private machineDeed(action: Action, machine: Machine, options: BreakOptions): Deed {
+  private planMachineInjection(action: Action, machine: Machine, options: BreakOptions): Injection {
     const { name, container, role } = machine;
     const { engine } = this.props;
     const agent = action.endsWith("-nomad")
@@ -233,7 +233,7 @@ export class Breaker {
       (verb: string, ...args: string[]) =>
       async (): Promise<void> =>
         void (await engine.text([verb, container, ...args]));
-    const lasting = (fault: Fault, title: string, act: () => Promise<void>): Deed =>
+    const lasting = (fault: Fault, title: string, act: () => Promise<void>): Injection =>
       this.lasting(fault, name, container, options, `${name}: ${title}`, act);
     switch (action) {
       case "restart":
@@ -318,7 +318,7 @@ export class Breaker {
     }
   }
 
-  private async jobDeeds(action: Action, job: string, options: BreakOptions): Promise<Deed[]> {
+  private async planJobInjections(action: Action, job: string, options: BreakOptions): Promise<Injection[]> {
     const { jobs, engine, machines } = this.props;
     if (action === "stop" || action === "partition" || action === "slow")
       throw new Error(
@@ -344,7 +344,7 @@ export class Breaker {
       void (await engine.inside(task.node.container).text([verb, task.container]));
     if (action === "kill") return tasks.map((task) => ({ title: `${where(task)} killed`, act: inner(task, "kill") }));
     return tasks.map((task) => {
-      const deed = this.lasting(
+      const injection = this.lasting(
         "task-pause",
         job,
         task.container,
@@ -352,7 +352,7 @@ export class Breaker {
         `${where(task)} paused`,
         inner(task, "pause"),
       );
-      return { ...deed, record: { ...deed.record!, within: task.node.container } };
+      return { ...injection, record: { ...injection.record!, within: task.node.container } };
     });
   }
 
@@ -364,7 +364,7 @@ export class Breaker {
     title: string,
     act: () => Promise<void>,
     group?: string,
-  ): Deed {
+  ): Injection {
     return {
       title,
       act,

@@ -5,7 +5,7 @@ import { connect } from "../../systems/connect";
 import { labAccess } from "../../systems/lab/credentials";
 import { labBreaker } from "../break/command";
 import { Engine } from "../../systems/docker";
-import { secretValue } from "../../systems/secrets";
+import { readSecretValue } from "../../systems/secrets";
 import { startLoad } from "../load/generator";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { labClients } from "../../systems/lab/clients";
@@ -37,7 +37,7 @@ export async function labOutageSources(
   if (!nomad)
     throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
   // Now: while OpenBao is away nobody can read it.
-  const token = await secretValue(connect(env), "API_TOKEN");
+  const token = await readSecretValue(connect(env), "API_TOKEN");
   const away = new Map<Outage, Awaited<ReturnType<typeof breaker.break>>>();
 
   const containers = async (): Promise<Map<string, string>> => {

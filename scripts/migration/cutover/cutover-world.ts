@@ -6,7 +6,7 @@ import { kvPaths } from "../../../contracts/kv";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
 import { isAlive } from "../../procedure/lock";
-import { ConsulKv } from "../../systems/consul/kv";
+import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariables } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
 import { backfillAccess } from "../../data/backfill/backfill-access";
@@ -26,7 +26,7 @@ import { silentProgress } from "../../command/progress";
 import { foldChecks, type Checked } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
 import { createContext } from "../../health/doctor/context";
-import { secretsOf, withoutCredentials } from "../../systems/credentials";
+import { listSecretValues, withoutCredentials } from "../../systems/credentials";
 import { redacted } from "../../health/doctor/report";
 import { bounded, runChecks } from "../../health/doctor/runner";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
@@ -88,7 +88,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
   const settings = cutoverSettings(env);
   const paths = kvPaths(env.nomad.namespace);
   const consul = connection.consul();
-  const kv = new ConsulKv(consul.addresses, consul.token, consul.transport);
+  const kv = new ConsulCluster(consul.addresses, consul.token, consul.transport);
   const evidence = evidenceKeys(connection);
   const nomad = new NomadVariables(connection.nomad("cutover-operator"));
   const quiet = withoutCredentials(variables);
@@ -233,12 +233,12 @@ async function doctorChecks(connection: Connection, ended: AbortSignal): Promise
         signal,
         sshVariables: withoutCredentials(variables),
         identityFile: connection.identityFile(),
-        reach: connection.reach,
+        reach: connection.translateAddress,
       }),
       { signal },
     );
     return results
-      .map((result) => redacted(result, secretsOf(credentials)))
+      .map((result) => redacted(result, listSecretValues(credentials)))
       .map(({ check, outcome }) => ({ id: check.id, title: `${check.target}: ${check.title}`, outcome }));
   } finally {
     release();

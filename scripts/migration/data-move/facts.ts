@@ -1,6 +1,6 @@
 /** What each step leaves in the journal for the steps after it, for the undo and for the record. Never a secret. */
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
-import type { KillSwitch } from "./world";
+import type { KillSwitch } from "../../systems/app/trading";
 import type { Writer } from "../../systems/legacy/types";
 
 /** A file of the legacy checkout, and which of the keys that this move changes it sets. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isRecord } from "../../command/json";
 import { JsonLinesFile as Lines } from "../../procedure/json-lines";
 import { lockFile } from "../../procedure/lock";
-import type { KillSwitch } from "./world";
+import type { KillSwitch } from "../../systems/app/trading";
 
 export interface MoveOptions {
   /** The target's data may be replaced; it is kept in a file. */

@@ -18,13 +18,13 @@ import { TIMESCALE_KEY, effectiveValues } from "../../systems/legacy/variables";
 import type { Clock, World } from "./world";
 import { Interrupted } from "../../command/errors";
 import { announcer } from "./world/announce";
-import { legacyApi } from "./world/api";
+import { legacyApi } from "../../systems/app/trading";
 import { appSource } from "./world/app-source";
 import { checkedSnapshots } from "./world/checked-snapshots";
 import { convexSide } from "./world/convex-side";
 import { importsFromHost } from "./world/host-convex";
 import { consulKeys } from "./world/keys";
-import { legacyHostOf } from "../../systems/legacy/connect";
+import { connectToLegacyHost } from "../../systems/legacy/connect";
 import { timescale } from "./world/timescale";
 
 const API_TOKEN = "API_TOKEN";
@@ -49,7 +49,7 @@ export async function moveWorld(
   const quiet = withoutCredentials(variables);
   const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: quiet });
   const { legacy, dataMove } = env;
-  const host = legacyHostOf(connection);
+  const host = connectToLegacyHost(connection);
   /** As the legacy processes have it: the first of their files that sets it. */
   const hostValue = async (key: string): Promise<string | undefined> =>
     (await effectiveValues(host, dataMove, [key]))[key];

@@ -14,7 +14,8 @@ import { HALT_AGAIN, hasOnlyRead, isMoveHalfDone, endedInPreflight, replayJourna
 import { HALTED_BY_HAND, haltAgain } from "./steps/freeze";
 import { requireSourceUnchanged, requireLegacyOwner } from "./steps/source";
 import { refusal, type MoveSettings, type Step, type StepContext } from "./step";
-import type { KillSwitch, World } from "./world";
+import type { World } from "./world";
+import type { KillSwitch } from "../../systems/app/trading";
 
 export interface MoveRunOptions {
   readonly world: World;

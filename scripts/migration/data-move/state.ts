@@ -2,7 +2,7 @@
 import type { Entry } from "./journal";
 import { PLAN } from "./plan";
 import type { StepTime } from "./step";
-import type { KillSwitch } from "./world";
+import type { KillSwitch } from "../../systems/app/trading";
 
 /** The journal's name for the first step of an undo after a thaw. */
 export const HALT_AGAIN = "halt-again";

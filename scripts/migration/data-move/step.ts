@@ -4,7 +4,8 @@ import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
 import type { Facts } from "./facts";
 import type { MoveOptions } from "./journal";
-import type { KillSwitch, World } from "./world";
+import type { World } from "./world";
+import type { KillSwitch } from "../../systems/app/trading";
 
 /** An environment's settings for a move. */
 export interface MoveSettings extends Pick<

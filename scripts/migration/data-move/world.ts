@@ -3,40 +3,7 @@ import type { HeldClaim } from "../../procedure/claims";
 import type { Side } from "../../systems/sides";
 import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
 import type { LegacyHost } from "../../systems/legacy/types";
-
-export interface KillSwitch {
-  readonly enabled: boolean;
-  readonly reason: string | null;
-}
-
-export interface OpenTrade {
-  readonly id: string;
-  readonly instrument: string;
-  readonly side: string;
-  readonly status: string;
-  readonly mode: string;
-}
-
-/** The app cannot read its kill switch: its store of agents fails, or is not configured. Then it cannot trade either. */
-export class TradingImpossible extends Error {
-  override readonly name = "TradingImpossible";
-}
-
-/** The app's API on the legacy host. */
-export interface LegacyApi {
-  /** @throws Error when it does not answer, or answers that it is ill */
-  healthy(): Promise<void>;
-  /** @throws TradingImpossible */
-  agents(): Promise<readonly string[]>;
-  /** The switch as it is stored. The app's GET of the switch answers "off" when its store fails; this does not. @throws TradingImpossible */
-  killSwitch(): Promise<KillSwitch>;
-  /** @throws Error unless the answer says that it is so now */
-  setKillSwitch(agent: string, to: KillSwitch): Promise<void>;
-  /** Asks the exchange about every order that is not settled. @returns how many there were, and how many could not be asked */
-  reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
-  /** For messages: the app answers "none" when its store fails. */
-  openTrades(): Promise<readonly OpenTrade[]>;
-}
+import type { LegacyApi } from "../../systems/app/trading";
 
 /** A running Convex, with its admin key. */
 export interface ConvexSide {

@@ -98,7 +98,7 @@ export class ConsulClient {
   }
 
   /** Checks a permission as Consul's UI does; undefined when the server does not support that. */
-  async may(resource: string, access: string, segment = ""): Promise<boolean | undefined> {
+  async isAuthorized(resource: string, access: string, segment = ""): Promise<boolean | undefined> {
     const response = await this.send("POST", "/v1/internal/acl/authorize", [
       { Resource: resource, Access: access, Segment: segment },
     ]);
@@ -127,7 +127,9 @@ export class ConsulClient {
   /** IDs of the allocations with a critical or warning health check. */
   async failingAllocations(): Promise<ReadonlySet<string>> {
     const responses = await Promise.all(
-      ["critical", "warning"].map((state) => this.get(`/v1/health/state/${state}`, { answerTimeout: CHECKS_TIMEOUT })),
+      ["critical", "warning"].map((state) =>
+        this.get(`/v1/health/state/${state}`, { responseTimeout: CHECKS_TIMEOUT }),
+      ),
     );
     const checks = responses.flatMap((response) => checksSchema.parse(requireJson(response, "Consul's health checks")));
     return new Set(checks.flatMap(({ ServiceID }) => parseAllocationId(ServiceID) ?? []));
@@ -144,11 +146,11 @@ export class ConsulClient {
 
   private get(
     path: string,
-    { anonymous = false, answerTimeout = this.transport.answerTimeout } = {},
+    { anonymous = false, responseTimeout = this.transport.responseTimeout } = {},
   ): Promise<HttpResponse> {
     return request(this.address.replace(/\/$/, "") + path, {
       ...this.transport,
-      answerTimeout,
+      responseTimeout,
       headers: this.token && !anonymous ? { "x-consul-token": this.token } : {},
     });
   }

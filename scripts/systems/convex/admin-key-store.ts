@@ -3,7 +3,7 @@ import { ProblemError } from "../../../contracts/problem";
 import type { Connection } from "../connection";
 import { UnexpectedResponse } from "../http";
 import type { VaultClient } from "../vault";
-import { computeAdminKey, openAdminKey, parseInstanceSecret } from "./admin-key";
+import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "./admin-key";
 
 const SECRET_PATH = "data/convex";
 const KEY_PATH = "data/convex-admin";
@@ -43,11 +43,11 @@ export function adminKeyStore({ env, vault: open }: Connection): AdminKeyStore {
         );
       }
       const secret = parseInstanceSecret(secretText);
-      const opened = typeof storedKey === "string" ? openAdminKey(storedKey, secret) : undefined;
+      const opened = typeof storedKey === "string" ? decryptAdminKey(storedKey, secret) : undefined;
       if (typeof storedKey === "string" && opened?.instance === instance)
         return { key: storedKey, stored: true, issued: opened.issued };
       const key = computeAdminKey(instance, secret);
-      return { key, stored: false, issued: openAdminKey(key, secret)!.issued };
+      return { key, stored: false, issued: decryptAdminKey(key, secret)!.issued };
     },
     async store(key) {
       try {

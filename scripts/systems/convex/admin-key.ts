@@ -67,7 +67,7 @@ export function computeAdminKey(
 }
 
 /** Decrypts a key; undefined when it is malformed or belongs to another secret. */
-export function openAdminKey(key: string, secret: Buffer): AdminKeyIdentity | undefined {
+export function decryptAdminKey(key: string, secret: Buffer): AdminKeyIdentity | undefined {
   const { instance, hex } = split(key) ?? {};
   if (instance === undefined || hex === undefined) return undefined;
   const bytes = Buffer.from(hex, "hex");

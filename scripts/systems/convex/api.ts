@@ -40,11 +40,11 @@ export function isTooLarge(error: unknown): boolean {
 export interface ApiOptions {
   readonly signal?: AbortSignal;
   /** How long a query is retried while the backend is unavailable. @default 30 s */
-  readonly patience?: Duration;
+  readonly retryTimeout?: Duration;
   /** Between two attempts. @default 1 s */
   readonly retryEvery?: Duration;
   /** How long to wait for table counts after the backend starts. @default 3 min */
-  readonly summariesPatience?: Duration;
+  readonly summariesTimeout?: Duration;
 }
 
 const responseSchema = z.object({
@@ -70,7 +70,7 @@ export class ConvexApi {
     const { status, text } = await request(`${this.access.address}${path}`, {
       method: "POST",
       signal: this.options.signal,
-      answerTimeout: PART_TIMEOUT,
+      responseTimeout: PART_TIMEOUT,
       headers: {
         authorization: `Convex ${key}`,
         "content-type": binary ? "application/octet-stream" : "application/json",
@@ -101,14 +101,15 @@ export class ConvexApi {
     asAdmin: boolean,
   ): Promise<Value> {
     const key = asAdmin ? await this.access.adminKey() : undefined;
-    const deadline = kind === "query" ? Date.now() + (this.options.patience ?? QUERY_RETRY_TIMEOUT).milliseconds : 0;
+    const deadline =
+      kind === "query" ? Date.now() + (this.options.retryTimeout ?? QUERY_RETRY_TIMEOUT).milliseconds : 0;
     for (;;) {
       try {
         const response = await callFunction(this.access.address, kind, path, [convexToJson(args)], {
           adminKey: key,
           format: "convex_encoded_json",
           signal: this.options.signal,
-          answerTimeout: RESPONSE_TIMEOUT,
+          responseTimeout: RESPONSE_TIMEOUT,
         });
         return this.read(response, path, key);
       } catch (error) {

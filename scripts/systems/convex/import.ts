@@ -23,9 +23,9 @@ export interface ImportOptions extends Omit<UploadOptions, "records"> {
   /** Folder in which uploads are recorded, of one environment. */
   readonly recordFolder: string;
   /** Receives the backend's progress messages. */
-  readonly say?: (line: string) => void;
+  readonly log?: (line: string) => void;
   /** @default 500 ms */
-  readonly lookEvery?: Duration;
+  readonly pollInterval?: Duration;
   /**
    * Called before an unconfirmed import begins; throws to refuse it.
    * Not called for a running import: its target is half replaced already.
@@ -71,7 +71,7 @@ export async function importSnapshot(
   const known = (await records.read(name, instance.access.address, snapshot))?.importId;
   const earlier = known === undefined ? undefined : await instance.importStatus(known);
   if (earlier && (earlier.state === "in_progress" || earlier.state === "completed")) {
-    options.say?.(
+    options.log?.(
       earlier.state === "completed"
         ? `import ${earlier.id} of this snapshot is over: it ended after an earlier run of this command`
         : `import ${earlier.id} of this snapshot runs already: waiting for its end`,
@@ -126,7 +126,7 @@ async function follow(
   importId: string,
   snapshot: SnapshotFile,
   records: UploadRecords,
-  { progress = silentProgress, say, signal, lookEvery = POLL_INTERVAL }: ImportOptions,
+  { progress = silentProgress, log: say, signal, pollInterval: lookEvery = POLL_INTERVAL }: ImportOptions,
 ): Promise<Pick<ImportResult, "importId" | "written">> {
   const { side } = instance.access;
   const name = await instance.access.instanceName();

@@ -59,7 +59,7 @@ export class ConvexInstance extends ConvexApi {
 
   /** Documents in a table. Waits while the backend has not counted its tables yet. */
   async count(table: string): Promise<number> {
-    const deadline = Date.now() + (this.options.summariesPatience ?? SUMMARIES_TIMEOUT).milliseconds;
+    const deadline = Date.now() + (this.options.summariesTimeout ?? SUMMARIES_TIMEOUT).milliseconds;
     for (;;) {
       try {
         return Number(await this.system("_system/cli/tableSize:default", { tableName: table }));
@@ -69,7 +69,7 @@ export class ConvexInstance extends ConvexApi {
           throw new ConvexFailure(
             "unavailable",
             `Convex of ${this.access.side} has not counted its tables after ` +
-              `${this.options.summariesPatience ?? SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
+              `${this.options.summariesTimeout ?? SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
               `it does so after each start; see ${this.access.log ?? "its log"}, and try again`,
           );
         await this.pause();
@@ -154,7 +154,7 @@ export class ConvexInstance extends ConvexApi {
     let size = 0;
     const { status } = await request(`${this.access.address}${storagePath(encodeURIComponent(internalId))}`, {
       signal: this.options.signal,
-      answerTimeout: CHUNK_TIMEOUT,
+      responseTimeout: CHUNK_TIMEOUT,
       onData: (chunk) => {
         hash.update(chunk);
         size += chunk.length;

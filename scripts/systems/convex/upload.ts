@@ -107,7 +107,7 @@ export interface UploadOptions {
   /** Bytes. @default 5 MiB, or what keeps the parts under 10,000 */
   readonly partBytes?: number;
   /** How long one part is tried. @default 1 min */
-  readonly patience?: Duration;
+  readonly retryTimeout?: Duration;
   /** Between two attempts. @default 1 s */
   readonly retryEvery?: Duration;
 }
@@ -202,7 +202,7 @@ async function begin(
 /** A part that arrives twice counts once. */
 async function withRetries<T>(
   work: () => Promise<T>,
-  { patience = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
+  { retryTimeout: patience = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
 ): Promise<T> {
   const deadline = Date.now() + patience.milliseconds;
   for (;;) {

@@ -22,7 +22,7 @@ export interface LabClients {
 
 export function labClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
   const machines = labMachines(env, lab);
-  const limits = { connectTimeout: CONNECT_TIMEOUT, answerTimeout: RESPONSE_TIMEOUT };
+  const limits = { connectTimeout: CONNECT_TIMEOUT, responseTimeout: RESPONSE_TIMEOUT };
   const consul = machines
     .filter(({ role }) => role === "consul")
     .flatMap((machine) => {

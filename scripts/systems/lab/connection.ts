@@ -64,7 +64,7 @@ export function connectToLab(
         addresses: [...new Set([nomad.address, ...nomadAddresses(machines)])],
         namespace: env.nomad.namespace,
         token,
-        transport: { ca: nomad.caPem, answerTimeout: RESPONSE_TIMEOUT },
+        transport: { ca: nomad.caPem, responseTimeout: RESPONSE_TIMEOUT },
       };
     },
     consul() {
@@ -77,7 +77,7 @@ export function connectToLab(
       return {
         addresses: addresses.length > 0 ? addresses : [consul.address],
         token: typeof own === "string" ? own : consul.token,
-        transport: { ca: consul.caPem, answerTimeout: RESPONSE_TIMEOUT },
+        transport: { ca: consul.caPem, responseTimeout: RESPONSE_TIMEOUT },
       };
     },
     vault(_purpose, transport) {
@@ -96,7 +96,7 @@ export function connectToLab(
           `so ${what} cannot be reached from here; add it to lab.published in environments/lab.ts and run: npm run lab`,
       );
     },
-    reach(address) {
+    translateAddress(address) {
       const [host, port] = address.split(":");
       const machine = machines.find((one) => one.address === host);
       // A name, or loopback: no machine's own.

@@ -16,7 +16,7 @@ export function labHints(namespace: string): CommandHints {
     log: (job) => `${GVFX} lab logs ${job}`,
     allocation: (job) => `${GVFX} lab logs ${job}`,
     evaluation: (job) => `eval "$(npm run -s gvfx -- lab open --env)" && ${evaluationCommand(namespace, job)}`,
-    moved: (allocation) => `eval "$(npm run -s gvfx -- lab open --env)" && ${stopCommand(namespace, allocation)}`,
+    reschedule: (allocation) => `eval "$(npm run -s gvfx -- lab open --env)" && ${stopCommand(namespace, allocation)}`,
     machine: (name, unit) => `${GVFX} lab logs ${name}${unit ? ` --unit ${unit}` : ""}`,
     consul: (name = "consul-1") => `${GVFX} lab logs ${name}`,
     vault: `${GVFX} lab logs openbao`,

@@ -32,14 +32,14 @@ const createScriptRunner = (
 };
 
 /** @throws Error when its host key is unknown */
-export const legacyHostOf = (connection: Connection, signal?: AbortSignal): LegacyHost =>
+export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
   legacyHost(hostCommands(connection.env), createScriptRunner(connection, signal));
 
 /** The database of TIMESCALE_URL, as the legacy processes have it. */
 export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove, legacy } = connection.env;
   const run = createScriptRunner(connection, signal);
-  const host = legacyHostOf(connection, signal);
+  const host = connectToLegacyHost(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
     async query(sql) {
@@ -55,7 +55,7 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
  */
 export async function unleasedWorkers(connection: Connection): Promise<readonly string[]> {
   if (connection.env.legacy.retired) return [];
-  const { running, ours, strangers } = (await legacyHostOf(connection).inspect()).writers.worker;
+  const { running, ours, strangers } = (await connectToLegacyHost(connection).inspect()).writers.worker;
   return [...(running && ours ? [running] : []), ...strangers]
     .filter(({ args }) => !args.includes(LEASE_PROGRAM))
     .map(({ pid, args }) => `process ${pid} (${args})`);

@@ -12,7 +12,15 @@ import {
   type Writer,
   type WriterStatus,
 } from "./types";
-import { lookScript, readScript, reachScript, replaceScript, startScript, stopScript, valuesScript } from "./scripts";
+import {
+  inspectScript,
+  readScript,
+  reachScript,
+  replaceScript,
+  startScript,
+  stopScript,
+  valuesScript,
+} from "./scripts";
 import { inCheckout } from "./shell";
 
 /** A start answers at once, and its process is there within a second; a busy host takes longer. */
@@ -38,7 +46,7 @@ export function legacyHost(commands: HostCommands, run: (script: string) => Prom
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
       await runInCheckout(
-        lookScript(
+        inspectScript(
           WRITERS.map((name) => ({ name, pidFile: pidFiles[name], program: PROGRAMS[name] })),
           [TIMESCALE_KEY, ...TIMESCALE_SWITCHES],
         ),

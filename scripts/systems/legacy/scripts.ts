@@ -10,7 +10,7 @@ const ERROR_LINES = 5;
  * running <writer> <pid> <args> <CONVEX_URL>; variable <writer> <key> <value>; process <pid> <parent>; match <writer> <pid> <args> <working folder>; free <KiB>
  * @param variables keys that are looked for in the environment of each writer
  */
-export function lookScript(
+export function inspectScript(
   writers: readonly { readonly name: string; readonly pidFile: string; readonly program: string }[],
   variables: readonly string[],
 ): string {

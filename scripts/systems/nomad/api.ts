@@ -22,7 +22,7 @@ export interface NomadEndpoint {
   readonly token: string;
   readonly transport?: TransportOptions;
   /** How long a request waits for a leader. @default not at all */
-  readonly patience?: Duration;
+  readonly leaderTimeout?: Duration;
 }
 
 export interface NomadRequest {
@@ -88,7 +88,7 @@ export class NomadApi {
 
   /** @throws Unreachable when no server answers */
   async send(path: string, options: NomadRequest = {}): Promise<HttpResponse> {
-    const end = Date.now() + (this.endpoint.patience?.milliseconds ?? 0);
+    const end = Date.now() + (this.endpoint.leaderTimeout?.milliseconds ?? 0);
     const once = options.method === "POST";
     for (;;) {
       const response = await this.sendToAny(path, options).catch((error: unknown) => {

@@ -32,7 +32,7 @@ export function stopCommand(namespace: string, allocation: string): string {
  * Down and ineligible nodes are skipped: they get their allocation when they return.
  * @throws UnexpectedResponse when Nomad does not say, for example to a token that may not read
  */
-export async function deadAllocations(nomad: NomadApi, job: string): Promise<DeadAllocation[]> {
+export async function findDeadAllocations(nomad: NomadApi, job: string): Promise<DeadAllocation[]> {
   const found = jobSchema.safeParse(await nomad.read(`/v1/job/${job}`, `Nomad's job ${job}`));
   if (!found.success || found.data.Type !== "system" || found.data.Stop) return [];
   const allocations = await nomad.allocations(job);

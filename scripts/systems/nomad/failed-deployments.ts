@@ -59,7 +59,7 @@ const MAX_EVENTS = 6;
  * The job's newest deployment, when it failed; undefined when it did not, or there is none.
  * @param since milliseconds since 1970: one that began earlier is another deploy's. @default any
  */
-export async function failedDeployment(
+export async function findFailedDeployment(
   nomad: NomadApi,
   job: string,
   since?: number,

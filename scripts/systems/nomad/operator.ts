@@ -40,7 +40,7 @@ export class NomadOperator {
   private readonly api: NomadApi;
 
   constructor(endpoint: NomadEndpoint) {
-    this.api = new NomadApi({ patience: ELECTION_TIMEOUT, ...endpoint });
+    this.api = new NomadApi({ leaderTimeout: ELECTION_TIMEOUT, ...endpoint });
   }
 
   /** Undefined when there is none of that name, or it was purged. */
@@ -91,7 +91,7 @@ export class NomadOperator {
   }
 
   /** Allocations of a job that Nomad wants to run, whether or not they do. */
-  async wanted(id: string): Promise<readonly { readonly id: string; readonly runs: boolean }[]> {
+  async desiredAllocations(id: string): Promise<readonly { readonly id: string; readonly runs: boolean }[]> {
     const all = allocationsSchema.parse(await this.call(`allocations of ${id}`, `/v1/job/${id}/allocations`));
     return all
       .filter(

@@ -56,12 +56,12 @@ export function connectAsOperator(
     },
     machine: (name) => findMachine(env, name),
     urls: (_what, services) => services.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
-    reach: (address) => address,
+    translateAddress: (address) => address,
     probeHosts: () => operatorProbeHosts(env),
     async workerState({ address, port }) {
       const response = await request(`http://${address}:${port}/state`, {
         connectTimeout: STATE_TIMEOUT,
-        answerTimeout: STATE_TIMEOUT,
+        responseTimeout: STATE_TIMEOUT,
       });
       return requireJson(response, "the worker's /state");
     },

@@ -24,7 +24,7 @@ export function operatorHints(env: Environment): CommandHints {
     log: (job) => `${gvfx} logs ${job}`,
     allocation: (_job, id) => `nomad alloc logs -stderr -namespace ${namespace} ${id.slice(0, 8)}`,
     evaluation: (job) => evaluationCommand(namespace, job),
-    moved: (allocation) => stopCommand(namespace, allocation),
+    reschedule: (allocation) => stopCommand(namespace, allocation),
     machine: (name, unit = "nomad") => on(name, `sudo journalctl --unit ${unit} --lines 100`),
     consul: () => `${gvfx} doctor`,
     vault: `${gvfx} doctor`,

@@ -35,7 +35,7 @@ function foldersOf(env: Environment, stack: string): string[] {
 }
 
 /** @param folder where else to search. @default nowhere */
-export function formerStates(env: Environment, folder?: string): FormerState[] {
+export function findFormerStates(env: Environment, folder?: string): FormerState[] {
   return STACK_IDS.flatMap((stack) => {
     const files = [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)].map((at) =>
       join(at, `${stack}.tfstate`),
@@ -48,7 +48,7 @@ export function formerStates(env: Environment, folder?: string): FormerState[] {
 }
 
 /** What Terraform and a move have left of former states: copies, with every secret that was in them. @param folder where else to search. @default nowhere */
-export function leftFiles(env: Environment, folder?: string): string[] {
+export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
   const copies = STACK_IDS.flatMap((stack) =>
     [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)]
       .filter((at) => existsSync(at))
@@ -67,7 +67,7 @@ export function leftFiles(env: Environment, folder?: string): string[] {
  */
 export function requireExistingState(env: Environment, stack?: string): void {
   if (env.backend.kind !== "hcp") return;
-  const files = formerStates(env).flatMap((former) =>
+  const files = findFormerStates(env).flatMap((former) =>
     stack === undefined || former.stack === stack ? [former.file] : [],
   );
   if (files.length === 0) return;

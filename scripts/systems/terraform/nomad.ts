@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import { formatFailedDeployment, failedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
+import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
 import { commandHints, stackVariables } from "../connect";
 import { stackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
@@ -34,10 +34,10 @@ export async function explainApplyError(
   began: number,
 ): Promise<unknown> {
   if (!(error instanceof RunFailed)) return error;
-  const jobs = parseFailedJobs(error.said);
+  const jobs = parseFailedJobs(error.transcript);
   const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
   if (!nomad) return error;
-  const failures = await Promise.all(jobs.map((job) => failedDeployment(nomad, job, began).catch(() => undefined)));
+  const failures = await Promise.all(jobs.map((job) => findFailedDeployment(nomad, job, began).catch(() => undefined)));
   const reasons = failures.flatMap((failure) =>
     failure ? formatFailedDeployment(failure, commandHints(env).allocation) : [],
   );

@@ -84,14 +84,14 @@ export class Terraform {
   }
 
   /** Runs a read-only command. Its output is not logged: it may hold secrets. */
-  async ask(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<RunResult> {
+  async runReadOnly(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<RunResult> {
     await this.init(stack);
     return this.terraform(stack, args, { accept });
   }
 
   /** Whether a deploy would change anything. */
   async hasChanges(stack: AnyStackId): Promise<boolean> {
-    return (await this.ask(stack, PLAN, [0, CHANGES])).status === CHANGES;
+    return (await this.runReadOnly(stack, PLAN, [0, CHANGES])).status === CHANGES;
   }
 
   /**
@@ -110,7 +110,7 @@ export class Terraform {
 
   /** What a saved plan would do, as `terraform show -json` has it. */
   async show(stack: AnyStackId, file: string): Promise<unknown> {
-    return JSON.parse((await this.ask(stack, ["show", "-json", resolve(file)])).output) as unknown;
+    return JSON.parse((await this.runReadOnly(stack, ["show", "-json", resolve(file)])).output) as unknown;
   }
 
   /** Applies a saved plan. Terraform refuses it when the state has changed since. */
@@ -138,7 +138,7 @@ export class Terraform {
   /** Addresses of what is deployed; none before the first deploy. */
   async deployed(stack: AnyStackId): Promise<readonly string[]> {
     try {
-      return (await this.ask(stack, ["state", "list"])).output.split("\n").filter((line) => line !== "");
+      return (await this.runReadOnly(stack, ["state", "list"])).output.split("\n").filter((line) => line !== "");
     } catch (error) {
       if (error instanceof Error && error.message.includes("No state file was found")) return [];
       throw error;
@@ -147,7 +147,7 @@ export class Terraform {
 
   /** Texts among the outputs of a deployed stack, sensitive ones too. */
   async outputs(stack: AnyStackId): Promise<Readonly<Record<string, string>>> {
-    const outputs = outputsSchema.parse(JSON.parse((await this.ask(stack, ["output", "-json"])).output));
+    const outputs = outputsSchema.parse(JSON.parse((await this.runReadOnly(stack, ["output", "-json"])).output));
     return Object.fromEntries(
       Object.entries(outputs).flatMap(([name, { value }]) => (typeof value === "string" ? [[name, value]] : [])),
     );

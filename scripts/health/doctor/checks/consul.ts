@@ -63,7 +63,7 @@ function service({ env, credentials }: DoctorContext): Service {
     address,
     caVariable: "CONSUL_CACERT",
     caGiven: credentials.consulCa !== undefined,
-    look: consulCurlHint(address),
+    checkCommand: consulCurlHint(address),
   };
 }
 
@@ -117,7 +117,8 @@ async function token({ consul }: DoctorContext): Promise<Outcome> {
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
   if (left !== undefined && left < MIN_TOKEN_LIFE.milliseconds)
     return fail(`ends at ${own.expires?.toISOString()}, sooner than a first deploy (${MIN_TOKEN_LIFE})`, GIVE_TOKEN);
-  const mayWrite = (await consul.may("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
+  const mayWrite =
+    (await consul.isAuthorized("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
   if (mayWrite === undefined)
     return inconclusive(
       "accepted; whether it may write ACLs could not be seen",

@@ -25,7 +25,7 @@ export function imageChecks(env: Environment): Check[] {
   return imageRolesOf(env).map((role) => {
     const image = pinnedRepository(env.images[role], lock[role]);
     const { host } = homeOf(image);
-    const service = { name: host, address: `https://${host}`, public: true, look: `docker pull ${image}` };
+    const service = { name: host, address: `https://${host}`, public: true, checkCommand: `docker pull ${image}` };
     return {
       id: `images.${role}`,
       target: "Images",

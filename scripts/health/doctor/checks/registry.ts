@@ -15,7 +15,7 @@ export function registryChecks(env: Environment): Check[] {
     address: `https://${host}`,
     caVariable: "REGISTRY_CACERT",
     caGiven: registryCa !== undefined,
-    look: registryCurlHint(host),
+    checkCommand: registryCurlHint(host),
   });
   const check = (
     id: string,

@@ -13,7 +13,7 @@ const SERVICE = {
   public: true,
   name: "Tailscale's API",
   address: "https://api.tailscale.com",
-  look: "curl -I https://api.tailscale.com",
+  checkCommand: "curl -I https://api.tailscale.com",
 };
 const CREDENTIALS = "TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET";
 const GIVE_CREDENTIALS =
@@ -25,7 +25,7 @@ export function tailnetChecks(env: Environment): Check[] {
   if (!hasTailnet(env)) return [];
   const { controlServer } = env.tailnet;
   const service = controlServer
-    ? { name: "headscale's API", address: controlServer, look: `curl -I ${controlServer}` }
+    ? { name: "headscale's API", address: controlServer, checkCommand: `curl -I ${controlServer}` }
     : SERVICE;
   const check = (
     id: string,
@@ -107,7 +107,7 @@ async function policy(env: TailnetEnvironment, tailscale: TailscaleClient): Prom
       'has neither "grants" nor "acls", so every device reaches every other; the platform\'s grants would end that',
       'In the admin console (Access controls) add grants for what other devices need; if they need nothing, add "grants": []',
     );
-  const faults = await tailscale.policyFaults(candidatePolicy(env, live));
+  const faults = await tailscale.validatePolicy(candidatePolicy(env, live));
   return faults.length === 0
     ? pass("Tailscale accepts it, and all its tests hold")
     : fail(

@@ -110,7 +110,7 @@ function service({ env, credentials }: DoctorContext, server?: string): Service 
     address,
     caVariable: "VAULT_CACERT",
     caGiven: credentials.vaultCa !== undefined,
-    look: vaultCurlHint(address),
+    checkCommand: vaultCurlHint(address),
   };
 }
 
@@ -121,7 +121,10 @@ function addressOf({ vault }: Environment, server?: string): string {
   return address.origin;
 }
 
-export function sealOutcome(address: string, { initialized, sealed, standby, apart }: VaultHealth): Outcome {
+export function sealOutcome(
+  address: string,
+  { initialized, sealed, standby, isolationReason: apart }: VaultHealth,
+): Outcome {
   if (!initialized)
     return fail(
       "is not initialized",

@@ -11,7 +11,7 @@ const SERVICE = {
   public: true,
   name: "Vultr's API",
   address: VULTR_API,
-  look: VULTR_CURL_HINTS.regions,
+  checkCommand: VULTR_CURL_HINTS.regions,
 };
 const KEY = "VULTR_API_KEY";
 

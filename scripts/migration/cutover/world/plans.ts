@@ -30,7 +30,7 @@ export async function seePlans({ stacks, hasChanges, signal }: PlanOptions): Pro
 /** Terraform's own word, which begins its last error. */
 function reason(error: unknown): string {
   if (!(error instanceof RunFailed)) return error instanceof Error ? error.message : String(error);
-  const said = error.said
+  const said = error.transcript
     .split("\n")
     .map((line) => line.replace(/^[╷│╵\s]+/, "").trim())
     .filter(Boolean);

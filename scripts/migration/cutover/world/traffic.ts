@@ -34,7 +34,7 @@ export async function seeTraffic({ urls, requests, signal }: TrafficOptions): Pr
     while (made < requests && !signal.aborted) {
       const url = urls[made++ % urls.length];
       try {
-        const { status, headers } = await request(url, { answerTimeout: ANSWER_TIMEOUT, signal });
+        const { status, headers } = await request(url, { responseTimeout: ANSWER_TIMEOUT, signal });
         const side = headers[SIDE_HEADER];
         if (status < 500 && (side === "nomad" || side === "legacy")) bySide[side]++;
         else failed++;

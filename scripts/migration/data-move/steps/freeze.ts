@@ -4,7 +4,8 @@ import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../system
 import { UserError } from "../../../command/errors";
 import { refusal, type Step, type StepContext } from "../step";
 import { asPreflightSaw, filesElsewhere, requireRunning, startWriters, switchesOn, writersElsewhere } from "./source";
-import { TradingImpossible, type KillSwitch, type World } from "../world";
+import type { World } from "../world";
+import { TradingImpossible, type KillSwitch } from "../../../systems/app/trading";
 import { WRITERS } from "../../../systems/legacy/types";
 
 /** An order at the market settles within seconds. */

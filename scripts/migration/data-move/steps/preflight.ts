@@ -11,7 +11,8 @@ import type { EnvFile, Facts } from "../facts";
 import { refusal, type MoveSettings, type Step, type StepContext } from "../step";
 import { tradesAllTheSame, unreadable } from "./freeze";
 import { foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
-import { TradingImpossible, type World } from "../world";
+import type { World } from "../world";
+import { TradingImpossible } from "../../../systems/app/trading";
 import { PROGRAMS, WRITERS, type HostStatus } from "../../../systems/legacy/types";
 
 export const preflight: Step<"preflight"> = {

@@ -65,7 +65,7 @@ export function convexSide(
       await importSnapshot(instance, report, {
         recordFolder: join(recordFolder, basename(dirname(file)), basename(file)),
         progress,
-        say,
+        log: say,
         signal,
       });
     },

@@ -1,6 +1,6 @@
 /** The cutover's keys in Consul: who trades, where users land, and the evidence of this gate. */
 import type { KvPaths } from "../../../../contracts/kv";
-import { ConsulKv } from "../../../systems/consul/kv";
+import { ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import type { Evidence, Keys } from "../world";
 
@@ -15,7 +15,7 @@ export function consulKeys(
   transport: TransportOptions = {},
 ): Omit<Keys, "hold" | "end"> {
   const [verdictKey, recordKey] = [`${paths.evidence}/${GATE}`, `${paths.evidence}/${GATE}.record`];
-  const kv = new ConsulKv(addresses, token, transport);
+  const kv = new ConsulCluster(addresses, token, transport);
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
   return {
     async owners() {

@@ -9,9 +9,9 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { Unreachable, type HttpResponse } from "../../systems/http";
+import { Unreachable, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
-import { requestApp } from "../../systems/app/request";
+import { requestApp } from "./request";
 
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 /** The gateway gives up after LONGEST_CALL, and its response is worth having. */
@@ -26,7 +26,7 @@ export interface IngestCall {
   readonly maxBatches: number;
 }
 
-export type IngestAnswer =
+export type IngestResult =
   /** Done. `pair` is the name under which the app wrote it; `rows` counts what it wrote, new or again. */
   | { readonly outcome: "ingested"; readonly pair: string; readonly rows: number }
   /** Another ingest has the app's lock: nothing was done. */
@@ -40,13 +40,13 @@ export interface AppApi {
   /** For messages. */
   readonly address: string;
   /** @throws Error when nobody was asked: nothing was done */
-  ingest(call: IngestCall, signal?: AbortSignal): Promise<IngestAnswer>;
+  ingest(call: IngestCall, signal?: AbortSignal): Promise<IngestResult>;
 }
 
 const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 
 /** @param token API_TOKEN of the app; an app without one takes every call */
-export function appApi(address: string, token: string | undefined, answerTimeout = RESPONSE_TIMEOUT): AppApi {
+export function appApi(address: string, token: string | undefined, responseTimeout = RESPONSE_TIMEOUT): AppApi {
   return {
     address,
     async ingest({ pair, intervals, maxBatches }, signal) {
@@ -54,7 +54,7 @@ export function appApi(address: string, token: string | undefined, answerTimeout
       const headers = { "x-actor": "gvfx" };
       try {
         return parseResult(
-          await requestApp(`${address}${BACKFILL_PATH}`, { token, headers, body, answerTimeout, signal }),
+          await requestApp(`${address}${BACKFILL_PATH}`, { token, headers, body, responseTimeout, signal }),
         );
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
@@ -70,7 +70,7 @@ export function appApi(address: string, token: string | undefined, answerTimeout
   };
 }
 
-function parseResult({ status, text }: HttpResponse): IngestAnswer {
+function parseResult({ status, text }: HttpResponse): IngestResult {
   if (status === 202 || status === 200) {
     const summaries = summarySchema.safeParse(parseJson(text));
     if (!summaries.success)

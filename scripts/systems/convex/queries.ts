@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { request, requireJson, UnexpectedResponse, Unreachable } from "../../systems/http";
-import { callFunction } from "../../systems/convex/functions";
+import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
+import { callFunction } from "./functions";
 
 /** A query that reads its limit of rows takes seconds; one that takes longer hangs. */
 const RESPONSE_TIMEOUT = Duration.seconds(60);
@@ -41,7 +41,7 @@ export function convexCalls(address: string, signal?: AbortSignal, retryAfter = 
   const queryOnce = async (path: string, args: object, adminKey: string | undefined): Promise<unknown> => {
     const response = await callFunction(address, "query", path, args, {
       adminKey,
-      answerTimeout: RESPONSE_TIMEOUT,
+      responseTimeout: RESPONSE_TIMEOUT,
       signal,
     });
     const read = responseSchema.parse(requireJson(response, `Convex's ${path}`));

@@ -1,4 +1,4 @@
-import { ConsulKv } from "../../scripts/systems/consul/kv";
+import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { startDouble, type Double, type DoubleAnswer, type SeenRequest } from "../health/doctor/doubles/server";
 
 const KEY = "gvfx/traffic";
@@ -6,7 +6,7 @@ let value: string | undefined;
 let index: number;
 let answers: (request: SeenRequest) => DoubleAnswer | undefined;
 let consul: Double;
-let kv: ConsulKv;
+let kv: ConsulCluster;
 
 /** Consul's KV as it answers one key: a double. */
 function answer(request: SeenRequest): DoubleAnswer {
@@ -26,7 +26,7 @@ function answer(request: SeenRequest): DoubleAnswer {
 beforeEach(async () => {
   [value, index, answers] = ["legacy", 7, () => undefined];
   consul = await startDouble(answer);
-  kv = new ConsulKv([consul.url], "token");
+  kv = new ConsulCluster([consul.url], "token");
 });
 afterEach(() => consul.close());
 
@@ -72,11 +72,11 @@ test("a key that is hidden is not taken for an absent one; a refused write says 
 
 test("a server that is gone or without a leader is passed over", async () => {
   const ill = await startDouble(() => ({ status: 500, body: "No cluster leader" }));
-  expect(await new ConsulKv(["http://127.0.0.1:1", ill.url, consul.url], "token").read(KEY)).toEqual({
+  expect(await new ConsulCluster(["http://127.0.0.1:1", ill.url, consul.url], "token").read(KEY)).toEqual({
     value: "legacy",
     index: 7,
   });
-  await expect(new ConsulKv([ill.url], "token").read(KEY)).rejects.toThrow(/500/);
+  await expect(new ConsulCluster([ill.url], "token").read(KEY)).rejects.toThrow(/500/);
   await ill.close();
 });
 

@@ -1,12 +1,12 @@
 /** Client for the app's trading controls on the legacy host. */
 import { z } from "zod";
-import { LONGEST_CALL } from "../../../../contracts/http";
-import { ProblemError } from "../../../../contracts/problem";
-import { Duration } from "../../../../contracts/units";
-import { request, UnexpectedResponse, type HttpResponse } from "../../../systems/http";
-import { parseJson } from "../../../command/json";
-import { TradingImpossible, type KillSwitch, type LegacyApi } from "../world";
-import { requestApp } from "../../../systems/app/request";
+import { LONGEST_CALL } from "../../../contracts/http";
+import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import { request, UnexpectedResponse, type HttpResponse } from "../http";
+import { parseJson } from "../../command/json";
+
+import { requestApp } from "./request";
 
 /** The app reads its store within OPS_READ_TIMEOUT_MS, 4 s. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
@@ -33,10 +33,10 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
   const send = async (
     method: "GET" | "POST",
     path: string,
-    { body, answerTimeout = RESPONSE_TIMEOUT }: { readonly body?: object; readonly answerTimeout?: Duration } = {},
+    { body, responseTimeout = RESPONSE_TIMEOUT }: { readonly body?: object; readonly responseTimeout?: Duration } = {},
   ): Promise<HttpResponse> => {
     const headers = { "content-type": "application/json", "x-ops-role": "operator", "x-actor": "gvfx-data-move" };
-    return requestApp(`${address}${path}`, { method, token: await token(), headers, body, signal, answerTimeout });
+    return requestApp(`${address}${path}`, { method, token: await token(), headers, body, signal, responseTimeout });
   };
   const parseResponse = <T>(response: HttpResponse, schema: z.ZodType<T>, what: string): T => {
     if (response.status === 401)
@@ -53,7 +53,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
       const { status } = await request(`${address}/health`, {
         signal,
         connectTimeout: Duration.seconds(3),
-        answerTimeout: Duration.seconds(5),
+        responseTimeout: Duration.seconds(5),
       });
       if (status !== 200) throw new UnexpectedResponse(status, "the legacy API's /health");
     },
@@ -87,7 +87,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
     // Asks the exchange for every open execution, one after the other.
     reconcile: async () =>
       parseResponse(
-        await send("POST", "/ops/trading/reconcile", { answerTimeout: LONGEST_CALL }),
+        await send("POST", "/ops/trading/reconcile", { responseTimeout: LONGEST_CALL }),
         reconcileSchema,
         "the legacy API's /ops/trading/reconcile",
       ),
@@ -105,4 +105,38 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
         )
       ).flat(),
   };
+}
+
+export interface KillSwitch {
+  readonly enabled: boolean;
+  readonly reason: string | null;
+}
+
+export interface OpenTrade {
+  readonly id: string;
+  readonly instrument: string;
+  readonly side: string;
+  readonly status: string;
+  readonly mode: string;
+}
+
+/** The app cannot read its kill switch: its store of agents fails, or is not configured. Then it cannot trade either. */
+export class TradingImpossible extends Error {
+  override readonly name = "TradingImpossible";
+}
+
+/** The app's API on the legacy host. */
+export interface LegacyApi {
+  /** @throws Error when it does not answer, or answers that it is ill */
+  healthy(): Promise<void>;
+  /** @throws TradingImpossible */
+  agents(): Promise<readonly string[]>;
+  /** The switch as it is stored. The app's GET of the switch answers "off" when its store fails; this does not. @throws TradingImpossible */
+  killSwitch(): Promise<KillSwitch>;
+  /** @throws Error unless the answer says that it is so now */
+  setKillSwitch(agent: string, to: KillSwitch): Promise<void>;
+  /** Asks the exchange about every order that is not settled. @returns how many there were, and how many could not be asked */
+  reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
+  /** For messages: the app answers "none" when its store fails. */
+  openTrades(): Promise<readonly OpenTrade[]>;
 }

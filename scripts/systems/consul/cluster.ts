@@ -40,7 +40,7 @@ const healthSchema = z.array(
   }),
 );
 
-export class ConsulKv {
+export class ConsulCluster {
   /** @param addresses of one or more servers; each request goes to the first that responds */
   constructor(
     private readonly addresses: readonly string[],
@@ -139,7 +139,7 @@ export class ConsulKv {
   private send(method: "GET" | "PUT" | "DELETE", path: string, body?: string): Promise<HttpResponse> {
     return requestAny("Consul", this.addresses, path, {
       connectTimeout: CONNECT_TIMEOUT,
-      answerTimeout: RESPONSE_TIMEOUT,
+      responseTimeout: RESPONSE_TIMEOUT,
       ...this.transport,
       method,
       headers: { "x-consul-token": this.token },
