@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Environment } from "../../environments/schema";
 import { wantedWorkspaces } from "../../scripts/deploy/hcp/wanted";
-import { followAuthority, writeAuthority } from "../../scripts/keys/rotation/files";
+import { followAuthority, writeCaFile } from "../../scripts/keys/rotation/files";
 import { authorityCommand } from "../../scripts/keys/rotation/command";
 import type { Deployer } from "../../scripts/systems/terraform/terraform";
 import { authorityOf } from "../../synth";
@@ -73,11 +73,11 @@ test("it is written from foundation's output, and then follows it; where it is n
     write,
   );
   expectTranscript("authority", [], { written: written.join("\n"), status: process.exitCode }, [[folder, "‹folder›"]]);
-  expect([await writeAuthority(env, deployer), authorityOf(env)]).toEqual([false, PEM]);
+  expect([await writeCaFile(env, deployer), authorityOf(env)]).toEqual([false, PEM]);
   expect(await followAuthority(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
   expect(authorityOf(env)).toBe(PEM + PEM);
   // A command without its environment would be production's.
   await expect(
-    writeAuthority({ ...env, name: "staging" }, { outputs: async () => ({}) as Record<string, string> }),
+    writeCaFile({ ...env, name: "staging" }, { outputs: async () => ({}) as Record<string, string> }),
   ).rejects.toThrow(/ nomad-ca.*: GVFX_ENV=staging npm run gvfx -- deploy foundation$/);
 });

@@ -2,7 +2,7 @@
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/variant";
 import type { DataJobs } from "../../../scripts/data/restore/jobs";
-import { chooseSource, lookAtJobs } from "../../../scripts/data/restore/look-around";
+import { chooseSource, inspectJobs } from "../../../scripts/data/restore/inspection";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import type { JobFacts } from "../../../scripts/data/restore/types";
 import { facts, node, POINT } from "./facts";
@@ -34,7 +34,7 @@ test("while Nomad's servers turn to a leader that is gone, they are asked again"
     "rpc error: EOF",
     "rpc error: failed to get conn: dial tcp 100.127.0.11:4647: no route to host",
   );
-  expect(await lookAtJobs(electing, undefined, SOON)).toBe(SEEN);
+  expect(await inspectJobs(electing, undefined, SOON)).toBe(SEEN);
   expect(electing.counted.asked).toBe(3);
 });
 
@@ -46,17 +46,19 @@ test("what another question would not change is said at once", async () => {
     "no Nomad server is known",
   ]) {
     const refusing = nomad(said, said);
-    expect(await lookAtJobs(refusing, undefined, SOON)).toEqual({ unknown: expect.stringContaining(said) });
+    expect(await inspectJobs(refusing, undefined, SOON)).toEqual({ unknown: expect.stringContaining(said) });
     expect([said, refusing.counted.asked]).toEqual([said, 1]);
   }
 });
 
 test("an election that does not end is waited for no longer than one takes, and an interrupt ends the waiting", async () => {
   const leaderless = nomad(...Array<string>(100).fill("rpc error: EOF"));
-  expect(await lookAtJobs(leaderless, undefined, SOON)).toEqual({ unknown: expect.stringContaining("rpc error: EOF") });
+  expect(await inspectJobs(leaderless, undefined, SOON)).toEqual({
+    unknown: expect.stringContaining("rpc error: EOF"),
+  });
   expect(leaderless.counted.asked).toBe(10);
   const interrupted = nomad("rpc error: EOF");
-  await expect(lookAtJobs(interrupted, AbortSignal.abort())).rejects.toThrow(/abort/i);
+  await expect(inspectJobs(interrupted, AbortSignal.abort())).rejects.toThrow(/abort/i);
   expect(interrupted.counted.asked).toBe(1);
 });
 

@@ -4,7 +4,7 @@ import { runRestore, type Execution } from "../../../scripts/data/restore/proced
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
 import { ELSEWHERE } from "../../../scripts/data/restore/plan";
 import { isLate, restoreReport } from "../../../scripts/data/restore/report";
-import { textReport } from "../../../scripts/data/restore/text";
+import { formatReport } from "../../../scripts/data/restore/text";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
 import { manifest } from "./facts";
@@ -55,7 +55,7 @@ test("in place: proven, swapped between stop and start, with what was found in t
     references: 1,
     convex: [{ name: "bingx_trades", rows: 7 }],
   });
-  expect(textReport(report, ["x.json"])).toMatch(/01234567.*10 min 0 s.*bingx_trades +7 +bb.*x\.json$/s);
+  expect(formatReport(report, ["x.json"])).toMatch(/01234567.*10 min 0 s.*bingx_trades +7 +bb.*x\.json$/s);
 });
 
 test("a rehearsal of a backup that is older than its interval explains is late", async () => {
@@ -63,7 +63,7 @@ test("a rehearsal of a backup that is older than its interval explains is late",
   const at = (time: string) => restoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
   expect(isLate(at("2026-11-26T03:16:30Z"))).toBe(false);
   expect(isLate(at("2026-11-26T03:17:00Z"))).toBe(true);
-  expect(textReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
+  expect(formatReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
 });
 
 // Planted defects: each proof must stop the restore before anything that runs is touched.

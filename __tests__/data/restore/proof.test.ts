@@ -9,8 +9,8 @@ import {
   type FoundFiles,
 } from "../../../scripts/data/restore/files";
 import { danglingReferences, parseFingerprint, type ObjectReference } from "../../../scripts/data/restore/fingerprint";
-import { parseManifests } from "../../../scripts/data/restore/look-around";
-import { parseLook } from "../../../scripts/data/restore/look";
+import { parseManifests } from "../../../scripts/data/restore/inspection";
+import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
 import { envFile, script } from "../../../scripts/data/restore/shell";
 import { problem } from "../../command/problem";
 import { manifest } from "./facts";
@@ -219,7 +219,7 @@ test("a fingerprint is read: sizes and hashes as either layout writes them", () 
 });
 
 test("a node's answer, the manifests of several points, and hashes are read", () => {
-  const look = parseLook("server-1", "/srv/gvfx", [
+  const look = parseNodeFacts("server-1", "/srv/gvfx", [
     "missing docker",
     "free 1000",
     "repository",
@@ -259,14 +259,14 @@ test("a node's answer, the manifests of several points, and hashes are read", ()
     { path: "/srv/gvfx/gvfx-restore-01234567", shortId: "01234567", state: "proven", begun: false },
   ]);
   expect(
-    parseLook("server-1", "/srv/gvfx", [
+    parseNodeFacts("server-1", "/srv/gvfx", [
       "free 1",
       "restored proven /srv/gvfx/gvfx-restore-01234567",
       "begun /srv/gvfx/gvfx-restore-01234567",
       "undoing",
     ]),
   ).toMatchObject({ undoing: true, owner: undefined, restored: [{ begun: true }] });
-  expect(() => parseLook("server-1", "/srv/gvfx", ["motd"])).toThrow(/server-1.*motd/);
+  expect(() => parseNodeFacts("server-1", "/srv/gvfx", ["motd"])).toThrow(/server-1.*motd/);
   const manifests = parseManifests([
     `point ${"a".repeat(64)}`,
     ...JSON.stringify(manifest(), null, 1).split("\n"),

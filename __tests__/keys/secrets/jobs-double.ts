@@ -1,5 +1,5 @@
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { Restarter, RunningCopy } from "../../../scripts/keys/secrets/rotate";
+import type { Restarter, RunningReplica } from "../../../scripts/keys/secrets/rotate";
 
 /** A cluster in which a copy that is stopped is placed anew, and is well a while later. */
 export class JobsDouble implements Restarter {
@@ -29,7 +29,7 @@ export class JobsDouble implements Restarter {
     return `${job}-${this.placed}`;
   }
 
-  async copies(job: JobName): Promise<readonly RunningCopy[]> {
+  async copies(job: JobName): Promise<readonly RunningReplica[]> {
     const copies = (this.copiesOf.get(job) ?? []).map(({ id, wellAt }) => ({ id, well: wellAt <= this.time }));
     this.fewest.set(job, Math.min(this.fewest.get(job) ?? Infinity, copies.filter(({ well }) => well).length));
     return copies;

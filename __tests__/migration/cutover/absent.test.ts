@@ -7,7 +7,7 @@ import { foldChecks } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
 import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
-import { seeWorkers } from "../../../scripts/migration/cutover/world/machines";
+import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
 import { reachScript } from "../../../scripts/systems/legacy/scripts";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
@@ -33,7 +33,7 @@ const hostWithoutProcesses = legacySide({
   run: async () => ["free 1000000"],
   wait: doNothing,
 });
-const silentMachines = () => seeWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
+const silentMachines = () => findWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
 const noMove = () =>
   dataBack({
     folder: "/moves",

@@ -2,9 +2,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dataBack, dataMoveSeen, snapshotKept } from "../../../scripts/migration/cutover/world/data-move";
+import { dataBack, readDataMove, snapshotKept } from "../../../scripts/migration/cutover/world/data-move";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { keptMoves } from "../../../scripts/migration/data-move/last-move";
+import { listStoredMoves } from "../../../scripts/migration/data-move/last-move";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/drive";
@@ -18,15 +18,15 @@ const commands = { status: "gvfx data move status", undo: "gvfx data move undo -
 const never = () => Promise.reject(new Error("nothing was to be opened"));
 
 test("the evidence names the move, and the move's folder has its snapshot", () => {
-  expect(dataMoveSeen({ verdict: "pass", record: JSON.stringify({ move: "20260101T120000Z" }) }, folder)).toEqual({
+  expect(readDataMove({ verdict: "pass", record: JSON.stringify({ move: "20260101T120000Z" }) }, folder)).toEqual({
     verdict: "pass",
     snapshot: join(folder, "20260101T120000Z", "legacy.zip"),
   });
-  expect(dataMoveSeen({ verdict: undefined, record: undefined }, folder)).toEqual({
+  expect(readDataMove({ verdict: undefined, record: undefined }, folder)).toEqual({
     verdict: undefined,
     snapshot: undefined,
   });
-  expect(dataMoveSeen({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
+  expect(readDataMove({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
 });
 
 test("planted: a snapshot that is gone, or not whole, is not kept", async () => {
@@ -65,7 +65,7 @@ describe("after a move that was refused", () => {
   const back = () =>
     dataBack({
       folder,
-      kept: keptMoves(folder),
+      kept: listStoredMoves(folder),
       evidence: world.keys.evidence,
       mover: async ({ journal, folder: own }) => options(world, journal, { folder: own }),
       commands,

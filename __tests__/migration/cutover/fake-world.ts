@@ -9,9 +9,9 @@ import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian"
 import type {
   CutoverWorld,
   LegacyProcess,
-  LegacyWorkerSeen,
+  LegacyWorkerStatus,
   Switches,
-  TrafficSeen,
+  TrafficStatus,
   Workers,
 } from "../../../scripts/migration/cutover/world";
 
@@ -40,13 +40,13 @@ export class FakeWorld implements CutoverWorld {
     smoke: Outcome;
     coverage: Outcome;
     sections: Outcome;
-    legacyWorker: Partial<LegacyWorkerSeen>;
+    legacyWorker: Partial<LegacyWorkerStatus>;
     /** The legacy worker is started again. */
     restarts: boolean;
     /** Nobody takes the lease on Nomad. */
     notTaken: boolean;
     writers: Partial<Workers>;
-    traffic: TrafficSeen;
+    traffic: TrafficStatus;
     /** Items that replace those of the guardian's summaries. */
     guardian: Partial<GuardianEntry>;
     freshData: Outcome;
@@ -67,7 +67,7 @@ export class FakeWorld implements CutoverWorld {
   }
 
   readonly legacy = {
-    worker: async (): Promise<LegacyWorkerSeen> => {
+    worker: async (): Promise<LegacyWorkerStatus> => {
       await this.before("legacy.worker");
       const running = this.running.has("worker") ? "process 4711 (bun run src/jobs/worker.ts)" : undefined;
       return { running, ours: running !== undefined, underLease: true, strangers: [], ...this.planted.legacyWorker };
@@ -181,7 +181,7 @@ export class FakeWorld implements CutoverWorld {
     ];
     return { seen, hidden: [], ...this.planted.writers };
   }
-  async traffic(requests: number): Promise<TrafficSeen> {
+  async traffic(requests: number): Promise<TrafficStatus> {
     await this.before("traffic");
     const landed = { legacy: 0, nomad: 0, [this.traffic_]: requests };
     const failed = this.traffic_ === "legacy" && !this.running.has("frontend") ? requests : 0;

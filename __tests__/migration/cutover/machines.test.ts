@@ -1,12 +1,12 @@
 import { loadEnvironment } from "../../../environments/load";
 import { exchangeHosts } from "../../../scripts/migration/cutover/world/exchange";
-import { seeWorkers } from "../../../scripts/migration/cutover/world/machines";
+import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
 
 const well = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 
 test("every machine is looked at, and one that cannot be is named beside what the others show", async () => {
   const scripts: string[] = [];
-  const seen = await seeWorkers({
+  const seen = await findWorkers({
     machines: [
       {
         name: "server-1",
@@ -28,7 +28,7 @@ test("every machine is looked at, and one that cannot be is named beside what th
 });
 
 test("planted: a machine that shows no process shows nothing, which is not the same as no worker", async () => {
-  expect((await seeWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
+  expect((await findWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*\/proc/),
   ]);
 });

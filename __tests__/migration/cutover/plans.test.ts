@@ -1,4 +1,4 @@
-import { changesByTerraform, seePlans } from "../../../scripts/migration/cutover/world/plans";
+import { changesByTerraform, checkPlans } from "../../../scripts/migration/cutover/world/plans";
 import { RunFailed } from "../../../scripts/systems/run";
 
 const signal = new AbortController().signal;
@@ -6,7 +6,7 @@ const signal = new AbortController().signal;
 test("every stack is planned, also after one that cannot be, and Terraform's own word is passed on", async () => {
   const said =
     "Initializing...\n╷\n│ Error: Unable to find remote state\n│ \n│   with data.terraform_remote_state.x\n╵\n";
-  const plans = await seePlans({
+  const plans = await checkPlans({
     stacks: ["foundation", "data-plane", "app", "cutover"],
     signal,
     hasChanges: (stack) =>
@@ -39,7 +39,7 @@ test("the stacks are synthesized once for all questions", async () => {
 test("interrupted, nothing more is planned", async () => {
   const planned: string[] = [];
   await expect(
-    seePlans({
+    checkPlans({
       stacks: ["a", "b"],
       signal: AbortSignal.abort(),
       hasChanges: (stack) => Promise.resolve(planned.push(stack) > 0),

@@ -2,14 +2,14 @@ import { NomadApi } from "../../../scripts/systems/nomad/api";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { preflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/world/preflight";
-import type { LegacyWorkerSeen } from "../../../scripts/migration/cutover/world";
+import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/world";
 import { NODE } from "../../systems/nomad-doubles";
 
 const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));
 let answers: Record<string, unknown>;
 let server: Server;
 let url: string;
-let legacy: () => Promise<LegacyWorkerSeen>;
+let legacy: () => Promise<LegacyWorkerStatus>;
 beforeEach(async () => {
   answers = { "/v1/status/leader": "100.64.0.21:4647", "/v1/status/peers": ["a", "b", "c"], "/v1/nodes": READY };
   legacy = () =>

@@ -1,5 +1,5 @@
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
-import { seeTraffic } from "../../../scripts/migration/cutover/world/traffic";
+import { checkTraffic } from "../../../scripts/migration/cutover/world/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
 /** A gateway's double: answers each request by the next of these. */
@@ -36,7 +36,7 @@ afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
 test("every gateway is asked alike, and who answered is counted", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([404, "nomad"])];
-  expect(await seeTraffic({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
+  expect(await checkTraffic({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
     requests: 20,
     failed: 0,
     bySide: { nomad: 20, legacy: 0 },
@@ -46,7 +46,7 @@ test("every gateway is asked alike, and who answered is counted", async () => {
 
 test("a gateway that has not heard of the switch shows", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([200, "legacy"])];
-  expect(await seeTraffic({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
+  expect(await checkTraffic({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
     requests: 10,
     failed: 0,
     bySide: { nomad: 5, legacy: 5 },
@@ -55,12 +55,12 @@ test("a gateway that has not heard of the switch shows", async () => {
 
 test("planted: errors, broken connections, nobody there, and answers that no side gave are failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
-  expect(await seeTraffic({ urls: [double.url], requests: 5, signal })).toEqual({
+  expect(await checkTraffic({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,
     failed: 4,
     bySide: { nomad: 1, legacy: 0 },
   });
-  expect(await seeTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
+  expect(await checkTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
     requests: 3,
     failed: 3,
     bySide: { nomad: 0, legacy: 0 },
@@ -69,6 +69,6 @@ test("planted: errors, broken connections, nobody there, and answers that no sid
 
 test("ended in the middle it says nothing", async () => {
   await expect(
-    seeTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
+    checkTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
   ).rejects.toThrow();
 });

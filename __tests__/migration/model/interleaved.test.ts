@@ -5,7 +5,7 @@
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
 import fc from "../../properties";
-import type { KeptMove } from "../../../scripts/migration/data-move/last-move";
+import type { StoredMove } from "../../../scripts/migration/data-move/last-move";
 import { Machines } from "./machines";
 import { Processes, type Fate } from "./processes";
 
@@ -24,7 +24,7 @@ function perform(
   processes: Processes,
   { command, fate }: Typed,
   terminal: number,
-  kept: KeptMove[],
+  kept: StoredMove[],
 ): Promise<void> {
   return processes.start(terminal, fate, (process) => {
     switch (command) {
@@ -55,7 +55,7 @@ const GOES_ON: Readonly<Partial<Record<string, Command>>> = {
 async function play(terminals: readonly Terminal[], stretches: readonly number[], broken = false): Promise<string[]> {
   const machines = new Machines(broken);
   const processes = new Processes(stretches, machines.look);
-  const homes = terminals.map((): KeptMove[] => []);
+  const homes = terminals.map((): StoredMove[] => []);
   const type = async (terminal: Terminal, index: number): Promise<void> => {
     for (const typed of terminal) await perform(machines, processes, typed, index, homes[index]);
   };

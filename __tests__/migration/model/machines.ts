@@ -9,7 +9,7 @@ import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
 import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
-import { releaseEndedMoves, lastMove, type KeptMove } from "../../../scripts/migration/data-move/last-move";
+import { releaseEndedMoves, lastMove, type StoredMove } from "../../../scripts/migration/data-move/last-move";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { World } from "../../../scripts/migration/data-move/world";
@@ -125,7 +125,7 @@ export class Machines {
   }
 
   /** `gvfx data move`, or its --resume where one has not ended. */
-  async move(process: Process, processes: Processes, kept: KeptMove[]): Promise<void> {
+  async move(process: Process, processes: Processes, kept: StoredMove[]): Promise<void> {
     const last = lastMove(kept);
     const state = last && replayJournal(last.journal.entries()).state;
     if (kept.some(({ id }) => this.claims.some((claim) => claim.id === id)) && state !== "open" && state !== "undoing")
@@ -139,7 +139,7 @@ export class Machines {
   }
 
   /** `gvfx data move undo`, with the word for new writes where it is asked for. */
-  async undo(process: Process, processes: Processes, kept: readonly KeptMove[]): Promise<void> {
+  async undo(process: Process, processes: Processes, kept: readonly StoredMove[]): Promise<void> {
     const last = lastMove(kept);
     if (last && replayJournal(last.journal.entries()).state !== "undone")
       await undoMove(await this.mover(process, processes, last), true);
@@ -148,7 +148,7 @@ export class Machines {
   private async mover(
     process: Process,
     processes: Processes,
-    { journal, folder }: KeptMove,
+    { journal, folder }: StoredMove,
     hold = (move: string): Promise<HeldClaim> => this.claimsOf(process, processes).take("data-move", move),
   ): Promise<MoveRunOptions> {
     const { legacy } = this;
@@ -177,7 +177,7 @@ export class Machines {
     process: Process,
     processes: Processes,
     direction: Direction,
-    kept: readonly KeptMove[],
+    kept: readonly StoredMove[],
     data = false,
   ): Promise<void> {
     const planned = planCutover(
@@ -219,7 +219,7 @@ export class Machines {
     };
   }
 
-  private cutoverWorld(process: Process, processes: Processes, kept: readonly KeptMove[]): CutoverDouble {
+  private cutoverWorld(process: Process, processes: Processes, kept: readonly StoredMove[]): CutoverDouble {
     const { state } = this.legacy;
     const view = new CutoverDouble();
     const link = (name: string, get: () => unknown, set: (to: never) => void): void =>

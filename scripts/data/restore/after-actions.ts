@@ -11,7 +11,7 @@ import type { ActionContext } from "./command";
 import { beforeTrading } from "./advice";
 import { CONSISTENT, RESTORE } from "./procedure";
 import { DATA_JOBS, downtimeOf, startTime, stopTime, type DataJobs } from "./jobs";
-import { halfDoneScript } from "./look";
+import { halfDoneScript } from "./node-facts";
 import { ofOwner, type RestoreRun } from "./owner";
 import { discardScript, idleScript, stampOf, undoCheckScript, undoScript } from "./swap";
 import { APP_JOBS } from "./types";

@@ -1,7 +1,7 @@
 /** Lists restore points. */
 import type { ActionContext } from "./command";
-import { chooseSource, listPoints, lookAtNodes, readManifests, resticNode } from "./look-around";
-import { textPoints } from "./text";
+import { chooseSource, listPoints, inspectNodes, readManifests, resticNode } from "./inspection";
+import { formatPoints } from "./text";
 
 /** As many manifests as are read in a few seconds. */
 const SHOWN = 12;
@@ -11,7 +11,7 @@ export async function listAction(
   { from, all }: { readonly from: string; readonly all: boolean },
 ): Promise<number> {
   const looking = progress.step("ask the nodes");
-  const nodes = await lookAtNodes(env, access, signal);
+  const nodes = await inspectNodes(env, access, signal);
   const source = chooseSource(env, nodes, from);
   const on = resticNode(source, env.dataPlane.node);
   const points = await listPoints(env, access, source, on, signal);
@@ -35,7 +35,7 @@ export async function listAction(
     );
   else
     write(
-      textPoints(
+      formatPoints(
         shown.map((point) => ({ point, manifest: manifests.get(point.id) ?? null })),
         points.length,
         now(),

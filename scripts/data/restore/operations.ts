@@ -4,7 +4,7 @@ import type { Fingerprint } from "./fingerprint";
 import type { RestoreStep } from "./types";
 
 /** A proof that ended with a finding: the backup is not what it should be. */
-export class NotProven extends Error {
+export class VerificationFailed extends Error {
   /** @param problems all that was found, the first of them in the message */
   constructor(readonly problems: readonly string[]) {
     super(
@@ -27,7 +27,7 @@ export interface RestoreOperations {
   fetch(step: Extract<RestoreStep, { readonly kind: "fetch" }>, onBytes: (count: number) => void): Promise<void>;
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
   checkFiles(): Promise<FilesProof>;
-  /** Starts a Postgres on the restored files and reads every row. @throws NotProven when Postgres refuses them */
+  /** Starts a Postgres on the restored files and reads every row. @throws VerificationFailed when Postgres refuses them */
   proveDatabase(): Promise<Fingerprint>;
   /** Loads the objects into a new object store and reads them back. @returns in what they differ from the inventory */
   loadObjects(proof: FilesProof): Promise<readonly string[]>;

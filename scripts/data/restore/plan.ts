@@ -10,7 +10,7 @@ import {
   APP_JOBS,
   discardCommand,
   inPlaceCommand,
-  isSilent,
+  isUnreachable,
   restoreFolder,
   type JobFacts,
   type NodeFacts,
@@ -37,7 +37,7 @@ export type Planned = { readonly plan: RestorePlan } | { readonly problems: read
 /** The plan, or all that is in its way at once. */
 export function planRestore(facts: RestoreFacts, request: RestoreRequest): Planned {
   const target = facts.nodes.find(({ name }) => name === request.target);
-  if (!target || isSilent(target)) return { problems: [unreachable(facts, request, target?.silent)] };
+  if (!target || isUnreachable(target)) return { problems: [unreachable(facts, request, target?.silent)] };
   const folder = restoreFolder(target.volumesRoot, request.point);
   const proven =
     request.mode === "in-place"
@@ -123,7 +123,7 @@ function unreachable(
       what: `"${target}" is no app node of the environment`,
       fix: `use one of ${nodes.map(({ name }) => name).join(", ")}`,
     };
-  const other = nodes.find((node) => !isSilent(node))?.name;
+  const other = nodes.find((node) => !isUnreachable(node))?.name;
   return {
     what: `${target}, where the data is to be restored, does not answer: ${why}`,
     fix:
@@ -162,7 +162,7 @@ function containerProblems({ name, restoreContainers }: NodeFacts): RestoreProbl
 function sourceProblems({ nodes }: RestoreFacts, { from }: RestoreRequest): RestoreProblem[] {
   if (from.kind === "s3") return [];
   const source = nodes.find(({ name }) => name === from.node);
-  if (source && isSilent(source))
+  if (source && isUnreachable(source))
     return [
       {
         what: `${from.node}, whose disk has the backups, does not answer: ${source.silent}`,
@@ -232,7 +232,7 @@ function inPlaceProblems(
       fix: `make it answer (${gvfx} doctor), or restore beside, which needs no Nomad: --beside`,
     });
   for (const other of facts.nodes) {
-    if (other.name === name || isSilent(other)) continue;
+    if (other.name === name || isUnreachable(other)) continue;
     const used = other.volumes.filter(({ usedBy }) => usedBy.length > 0);
     if (used.length > 0)
       problems.push({
@@ -269,7 +269,7 @@ function notes(
   stopped: readonly string[],
 ): string[] {
   const filled = target.volumes.filter(({ state }) => state === "filled").map(({ name }) => name);
-  const silent = nodes.filter(isSilent);
+  const silent = nodes.filter(isUnreachable);
   const { mode } = request;
   const list: string[] = [];
   if (ready)

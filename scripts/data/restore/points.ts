@@ -37,7 +37,7 @@ export function restorePoints(printed: string, namespace: string): RestorePoint[
     .sort((a, b) => b.time.getTime() - a.time.getTime());
 }
 
-export interface PointWish {
+export interface PointSelector {
   /** The newest that is not younger than this moment. */
   readonly at?: Date;
   /** Its id, or the beginning of it (four digits at least). */
@@ -53,7 +53,7 @@ export interface PointWish {
  */
 export function choosePoint(
   points: readonly RestorePoint[],
-  { at, snapshot }: PointWish,
+  { at, snapshot }: PointSelector,
   list: string,
   namespace: string,
 ): RestorePoint {

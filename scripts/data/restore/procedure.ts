@@ -8,7 +8,7 @@ import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
 import { adviseAfterFailure, BEFORE_SWAP, beforeTrading } from "./advice";
 import { danglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
-import { NotProven, type FilesProof, type RestoreOperations } from "./operations";
+import { VerificationFailed, type FilesProof, type RestoreOperations } from "./operations";
 import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
 /** The claim's id: there is one data plane, and one restore of it in place. */
@@ -78,7 +78,7 @@ export async function runRestore(
       recordStart: () => void (began = performance.now()),
       recordResult: record,
       recordFailure: (step, error) =>
-        record(step, error instanceof NotProven ? error.message : `broke off: ${error.message}`),
+        record(step, error instanceof VerificationFailed ? error.message : `broke off: ${error.message}`),
     },
     onFailure: (step, error) => recover(step as RestoreStep["kind"], error),
     // Even a successful restore is half done until the app is started again.
@@ -87,7 +87,9 @@ export async function runRestore(
       return !failed || reached("start-jobs") ? CONSISTENT : { state: "half-done" };
     },
   };
-  const reporter = createBarReporter(progress, (error) => (error instanceof NotProven ? error.message : "broke off"));
+  const reporter = createBarReporter(progress, (error) =>
+    error instanceof VerificationFailed ? error.message : "broke off",
+  );
   await runProcedure(procedure, { signal, reporter }).catch((error: unknown) => {
     if (!failure) throw error;
   });
@@ -104,7 +106,7 @@ export async function runRestore(
       progress.step(TITLES[step]).failed("broke off");
     }
     await operations.cleanUp();
-    const notProven = error instanceof NotProven;
+    const notProven = error instanceof VerificationFailed;
     if (notProven) found.problems.push(...error.problems);
     // The files of a bad backup stay for inspection. An interrupted rehearsal shows nothing about the backup.
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
@@ -157,7 +159,7 @@ async function performStep(
 ): Promise<string> {
   /** Ends the restore when a proof found something wrong. */
   const proven = (problems: readonly string[], note: string): string => {
-    if (problems.length > 0) throw new NotProven(problems);
+    if (problems.length > 0) throw new VerificationFailed(problems);
     return note;
   };
   switch (step.kind) {

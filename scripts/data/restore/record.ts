@@ -5,7 +5,7 @@
 import { quoted } from "../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../contracts/backup";
-import { isSilent, shortId, type NodeFacts, type RestoreRecord, type SilentNode } from "./types";
+import { isUnreachable, shortId, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
 
 /** Below a proven folder: what the backup holds beside the volumes, and the record. */
 export const RECORD_FOLDER = "backup";
@@ -50,9 +50,9 @@ export function parseRecord(short: string, printed: string | undefined): Restore
 }
 
 /** Records of the proven folders on a node. */
-export function recordsOn(nodes: readonly (NodeFacts | SilentNode)[], name: string): readonly RestoreRecord[] {
+export function recordsOn(nodes: readonly (NodeFacts | UnreachableNode)[], name: string): readonly RestoreRecord[] {
   const node = nodes.find((candidate) => candidate.name === name);
-  return node && !isSilent(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
+  return node && !isUnreachable(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
 }
 
 /**

@@ -4,7 +4,7 @@ import { BACKUP_MOUNT, BACKUP_PATHS, LOCAL_REPOSITORY, SNAPSHOT_TAG } from "../.
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
 import { CONTAINER_LABEL, envFile, RUN_LABEL, script, type SecretFiles } from "./shell";
-import { STATE_FILE } from "./look";
+import { STATE_FILE } from "./node-facts";
 import type { RestorePoint } from "./types";
 
 /** How a repository is opened on a node. */

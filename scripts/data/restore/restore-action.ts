@@ -9,14 +9,14 @@ import { createRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
 import { RESTORE, runRestore } from "./procedure";
 import { downtimeOf, type DataJobs } from "./jobs";
-import { chooseSource, listPoints, lookAtJobs, lookAtNodes, readManifests, resticNode } from "./look-around";
+import { chooseSource, listPoints, inspectJobs, inspectNodes, readManifests, resticNode } from "./inspection";
 import { planRestore } from "./plan";
 import { choosePoint, parseMoment } from "./points";
 import { chooseRecord, recordsOn } from "./record";
 import { isLate, restoreReport, type RestoreReport } from "./report";
 import { sshOperations } from "./ssh-operations";
 import { stampOf } from "./swap";
-import { textPlan, textProblems, textReport } from "./text";
+import { formatPlan, formatProblems, formatReport } from "./text";
 import {
   inPlaceCommand,
   type NodeFacts,
@@ -25,7 +25,7 @@ import {
   type RestoreMode,
   type RestorePlan,
   type RestoreRecord,
-  type SilentNode,
+  type UnreachableNode,
 } from "./types";
 
 export interface RestoreOptions {
@@ -52,11 +52,11 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   const prepared = await prepare(context, options, startedAt);
   if ("problems" in prepared) {
     if (json) write(JSON.stringify({ environment: env.name, problems: prepared.problems }, null, 2));
-    else logError(textProblems(prepared.problems));
+    else logError(formatProblems(prepared.problems));
     return 1;
   }
   const { plan, bytes } = prepared;
-  if (!json) write(textPlan(plan, startedAt));
+  if (!json) write(formatPlan(plan, startedAt));
   if (options.plan) {
     if (json) write(JSON.stringify({ environment: env.name, plan }, null, 2));
     return 0;
@@ -103,7 +103,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   });
   const report = restoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
-  write(json ? JSON.stringify(report, null, 2) : textReport(report, files));
+  write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
   if (execution.outcome === "interrupted") return EXIT.interrupted;
   if (execution.outcome === "failed") return 2;
   return execution.outcome === "done" && !isLate(report) ? 0 : 1;
@@ -127,8 +127,8 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
     );
   const looking = progress.step("look at the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
-    lookAtNodes(env, access, signal),
-    mode === "in-place" ? lookAtJobs(access, signal) : undefined,
+    inspectNodes(env, access, signal),
+    mode === "in-place" ? inspectJobs(access, signal) : undefined,
   ]);
   const destination = options.to ?? env.dataPlane.node;
   const proven = mode === "in-place" ? recordsOn(nodes, destination) : [];
@@ -184,7 +184,7 @@ interface PointQuery {
 /** @throws Error that says which backups there are, or why none can be read */
 async function readRepository(
   { env, access, signal, gvfx }: ActionContext,
-  nodes: readonly (NodeFacts | SilentNode)[],
+  nodes: readonly (NodeFacts | UnreachableNode)[],
   { mode, at, options }: PointQuery,
 ): Promise<RestoreRecord> {
   const from = chooseSource(env, nodes, options.from);
@@ -208,6 +208,6 @@ function writeReport(folder: string, report: RestoreReport, startedAt: Date): st
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const base = join(folder, `${stampOf(startedAt)}-${report.mode}`);
   writeFileSync(`${base}.json`, `${JSON.stringify(report, null, 2)}\n`, { mode: 0o600 });
-  writeFileSync(`${base}.txt`, `${textReport(report, [])}\n`, { mode: 0o600 });
+  writeFileSync(`${base}.txt`, `${formatReport(report, [])}\n`, { mode: 0o600 });
   return [`${base}.json`, `${base}.txt`];
 }

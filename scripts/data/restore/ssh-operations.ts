@@ -22,7 +22,7 @@ import {
 import { parseFingerprint } from "./fingerprint";
 import { startTime, stopTime, type DataJobs } from "./jobs";
 import { loadObjectsScript } from "./objects";
-import { NotProven, type FilesProof, type RestoreOperations } from "./operations";
+import { VerificationFailed, type FilesProof, type RestoreOperations } from "./operations";
 import { dumpScript, prepareFolder, restoreScript, unpackCommand, type Repository } from "./repository";
 import { cleanUpScript, ofOwner, ofRun, type RestoreRun } from "./owner";
 import { script } from "./shell";
@@ -159,7 +159,7 @@ export function sshOperations({
         proveDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance)),
       );
       const refused = lines.find((line) => line.startsWith(REFUSED));
-      if (refused !== undefined) throw new NotProven([refused.slice(REFUSED.length).trim()]);
+      if (refused !== undefined) throw new VerificationFailed([refused.slice(REFUSED.length).trim()]);
       return parseFingerprint(lines);
     },
     async loadObjects({ inventory }) {

@@ -1,6 +1,6 @@
 /** Renames that put restored volumes in place and take them out again. Each may be repeated after an interruption. */
 import { quoted } from "../../../contracts/shell";
-import { ASIDE, HALF_DONE, STAMP_FILE, STATE_FILE, UNDO_FILE, UNDONE, USERS_OF_VOLUME } from "./look";
+import { ASIDE, HALF_DONE, STAMP_FILE, STATE_FILE, UNDO_FILE, UNDONE, USERS_OF_VOLUME } from "./node-facts";
 import { script } from "./shell";
 import { RECORD_FOLDER, recordPoint } from "./record";
 import { RESTORE_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";

@@ -9,7 +9,7 @@ export interface ListedPoint {
   readonly manifest?: BackupManifest | null;
 }
 
-export function textPoints(
+export function formatPoints(
   listed: readonly ListedPoint[],
   total: number,
   now: Date,
@@ -43,7 +43,7 @@ function contents(manifest: BackupManifest | null | undefined): string[] {
   ];
 }
 
-export function textPlan({ request, folder, steps, notes }: RestorePlan, now: Date): string {
+export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: Date): string {
   const { point, target, from, mode } = request;
   const what =
     mode === "in-place"
@@ -58,7 +58,7 @@ export function textPlan({ request, folder, steps, notes }: RestorePlan, now: Da
   ].join("\n");
 }
 
-export function textProblems(problems: readonly RestoreProblem[]): string {
+export function formatProblems(problems: readonly RestoreProblem[]): string {
   return [
     `Nothing was changed: ${problems.length === 1 ? "one thing is" : `${problems.length} things are`} in the way`,
     ...problems.flatMap(({ what, fix }) => [`  ${what}`, `    To mend it: ${fix}`]),
@@ -68,7 +68,7 @@ export function textProblems(problems: readonly RestoreProblem[]): string {
 /** At most this many of each list: the JSON report has all. */
 const SHOWN = 40;
 
-export function textReport(report: RestoreReport, files: readonly string[]): string {
+export function formatReport(report: RestoreReport, files: readonly string[]): string {
   const {
     postgres,
     convex,

@@ -80,7 +80,7 @@ export interface NodeFacts {
   readonly restoreContainers: readonly string[];
 }
 
-export interface SilentNode {
+export interface UnreachableNode {
   readonly name: string;
   /** Why it could not be asked. */
   readonly silent: string;
@@ -104,7 +104,7 @@ export interface RestoreFacts {
   readonly gvfx: string;
   /** Holds the data, as the environment file says. */
   readonly dataNode: string;
-  readonly nodes: readonly (NodeFacts | SilentNode)[];
+  readonly nodes: readonly (NodeFacts | UnreachableNode)[];
   /** Of the restore point: everything in it, and the objects alone. */
   readonly bytes: number;
   readonly objectBytes: number;
@@ -161,7 +161,7 @@ export interface RestoreProblem {
   readonly fix: string;
 }
 
-export function isSilent(node: NodeFacts | SilentNode): node is SilentNode {
+export function isUnreachable(node: NodeFacts | UnreachableNode): node is UnreachableNode {
   return "silent" in node;
 }
 

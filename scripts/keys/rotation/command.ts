@@ -13,7 +13,7 @@ import { Terraform, type Deployer } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import { authorityIsStale, followAuthority, rotationFile, writeAuthority } from "./files";
+import { authorityIsStale, followAuthority, rotationFile, writeCaFile } from "./files";
 import { planManagementToken, type ManagementWorld } from "./management-token";
 import { managementWorld } from "./management-world";
 import { nameOf, planSharedKeys, type RotationFile } from "./shared-keys";
@@ -162,7 +162,7 @@ export function authorityCommand(environment: () => Environment, io: RotationDep
         environment,
         io,
       )(async ({ env, write }) => {
-        const changed = await writeAuthority(env, deployer(env));
+        const changed = await writeCaFile(env, deployer(env));
         write(`${env.nomad.authorityFile}: ${changed ? "written; commit it" : "is what foundation has"}`);
       }),
     );

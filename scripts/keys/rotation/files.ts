@@ -20,7 +20,7 @@ export function rotationFile({ nomad: { rotationFile: path } }: Environment): Ro
 }
 
 /** Writes the authority that foundation's outputs name where the other stacks look for it. @returns whether it was another before */
-export async function writeAuthority(
+export async function writeCaFile(
   { name, nomad: { authorityFile } }: Environment,
   deployer: Pick<Deployer, "outputs">,
 ): Promise<boolean> {
@@ -46,5 +46,5 @@ export async function authorityIsStale(
 
 /** Where the environment has the authority in a file, it is kept to what is deployed: in a rotation, after each of its deploys. */
 export async function followAuthority(env: Environment, deployer: Pick<Deployer, "outputs">): Promise<boolean> {
-  return existsSync(env.nomad.authorityFile) && (await writeAuthority(env, deployer));
+  return existsSync(env.nomad.authorityFile) && (await writeCaFile(env, deployer));
 }

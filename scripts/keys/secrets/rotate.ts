@@ -12,7 +12,7 @@ import { readPaths, stateOf, type KeyValue } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
 /** A copy of a job that there should be. */
-export interface RunningCopy {
+export interface RunningReplica {
   /** Empty when Nomad has not placed the copy. */
   readonly id: string;
   /** Runs, and its checks in Consul pass where it has any. */
@@ -22,7 +22,7 @@ export interface RunningCopy {
 /** What runs the jobs. */
 export interface Restarter {
   /** As many as the job asks for, well or not; none when the job is not deployed. */
-  copies(job: JobName): Promise<readonly RunningCopy[]>;
+  copies(job: JobName): Promise<readonly RunningReplica[]>;
   /** Whether a run of a periodic job is under way. */
   underWay(job: JobName): Promise<boolean>;
   /** Stops a copy, which is placed anew and reads its secrets then. */

@@ -17,10 +17,10 @@ import { runCutover, type Execution } from "./procedure";
 import type { Ledger } from "./ledger";
 import { planCutover, type Planned } from "./planner";
 import { CUTOVER } from "./half-done";
-import { seeNow, textNow } from "./now";
+import { readLiveState, formatLiveState } from "./live-state";
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
-import { cutoverStatus, textExecution, textPlan, textStatus } from "./text";
+import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./text";
 import type { CutoverWorld } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
@@ -74,9 +74,9 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       signal: AbortSignal.timeout(CHECK_TIMEOUT_MS),
     });
     return Promise.resolve()
-      .then(() => seeNow(world()))
+      .then(() => readLiveState(world()))
       .then(
-        (seen) => textNow(seen, settings),
+        (seen) => formatLiveState(seen, settings),
         (error: Error) => `Which worker runs now was not seen (${error.message}): ${settings.commands.lease}`,
       );
   };
@@ -122,7 +122,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     }
     const { all } = cutoverSteps(settings);
     const world = here.world();
-    logError(textPlan(plan, all));
+    logError(formatPlan(plan, all));
     const execution = await runCutover({
       plan: plan.plan,
       ledger,
@@ -134,7 +134,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       say: logError,
       signal,
     });
-    write(textExecution(execution, direction, settings));
+    write(formatExecution(execution, direction, settings));
     if (execution.outcome !== "finished" && execution.outcome !== "refused") write(await now(task));
     return exitCode(execution);
   };
@@ -161,7 +161,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
           return EXIT.failed;
         }
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
-        task.printResult(plan, () => textPlan(plan, cutoverSteps(here.settings).all));
+        task.printResult(plan, () => formatPlan(plan, cutoverSteps(here.settings).all));
         return EXIT.ok;
       }),
     );
@@ -217,7 +217,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const isOpen = status.state === "stopped" || status.state === "open" || others.length > 0;
         const runs = isOpen ? await now(task) : undefined;
         task.printResult({ environment: name, ...status, others, now: runs }, () =>
-          [textStatus(name, status), ...others, ...(runs ? [runs] : [])].join("\n"),
+          [formatStatus(name, status), ...others, ...(runs ? [runs] : [])].join("\n"),
         );
         return isOpen ? EXIT.failed : EXIT.ok;
       }),

@@ -17,7 +17,7 @@ import { borrowClaim } from "../downtime";
 import { moveWorld } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
-import { keptMoves } from "../data-move/last-move";
+import { listStoredMoves } from "../data-move/last-move";
 import { checkedSnapshots } from "../data-move/world/checked-snapshots";
 import type { Keys } from "../data-move/world";
 import { consulKeys } from "../data-move/world/keys";
@@ -40,15 +40,15 @@ import { cutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 import { acceptanceGates } from "./world/acceptance";
 import { coverageOutcome } from "./world/coverage";
-import { dataBack, dataMoveSeen, snapshotKept } from "./world/data-move";
+import { dataBack, readDataMove, snapshotKept } from "./world/data-move";
 import { exchangeHosts, publicAddress } from "./world/exchange";
 import { guardianEntries } from "./world/guardian-entries";
 import { legacySide } from "./world/legacy";
-import { seeWorkers, type WorkerMachine } from "./world/machines";
-import { changesByTerraform, seePlans } from "./world/plans";
+import { findWorkers, type WorkerMachine } from "./world/machines";
+import { changesByTerraform, checkPlans } from "./world/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { preflightChecks } from "./world/preflight";
-import { gatewayUrls, seeTraffic } from "./world/traffic";
+import { gatewayUrls, checkTraffic } from "./world/traffic";
 import { workerLease } from "./world/worker-lease";
 
 /** Of the machine that a lab runs on: its disk, and whether it resolves public names. A lab may be rehearsed on a slow one without a network. */
@@ -116,7 +116,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
     wait: (ms) => pause(ms, undefined, { signal }),
   });
   const workers = () =>
-    seeWorkers({
+    findWorkers({
       machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: on(machine) })),
       exchange: exchangeHosts(env.tuning.worker),
     });
@@ -152,9 +152,9 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
       return foldChecks(looks.flat(), settings.commands.doctor);
     },
     plans: (ended) =>
-      seePlans({ stacks: STACK_IDS, hasChanges: changesByTerraform(new Terraform(env)), signal: ended }),
+      checkPlans({ stacks: STACK_IDS, hasChanges: changesByTerraform(new Terraform(env)), signal: ended }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
-    dataMove: async () => dataMoveSeen(await evidence.evidence(), movesFolder(env.name)),
+    dataMove: async () => readDataMove(await evidence.evidence(), movesFolder(env.name)),
     snapshotKept: (path) => snapshotKept(path, check),
     ...acceptanceGates(connection, settings),
     async coverage(ended) {
@@ -172,14 +172,14 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
       );
     },
     workers,
-    traffic: (requests, ended) => seeTraffic({ urls: gatewayUrls(connection), requests, signal: ended }),
+    traffic: (requests, ended) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: ended }),
     guardianEntries: (since) => guardianEntries(nomad, since),
     triggers: async () => triggersOf(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
     dataBack: (ended, claim) =>
       dataBack({
         folder: movesFolder(env.name),
         evidence: () => evidence.evidence(),
-        kept: keptMoves(movesFolder(env.name)),
+        kept: listStoredMoves(movesFolder(env.name)),
         mover: async ({ journal, folder }) => {
           const [start] = journal.entries();
           const world = await moveWorld(connection, {

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { fail, inconclusive, type Outcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
-import type { GuardianSeen } from "./world";
+import type { GuardianStatus } from "./world";
 
 /** As runtime/guardian/ledger.mjs writes them; a summary has "<verdict>: <reason>" for each trigger, and may lack what an older guardian did not know. */
 const itemsSchema = z.looseObject({
@@ -31,7 +31,7 @@ export function readGuardian(
     silentAfter,
     triggers,
   }: { readonly now: Date; readonly silentAfter: Duration; readonly triggers: readonly string[] },
-): GuardianSeen {
+): GuardianStatus {
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const standing = new Map<string, { readonly verdict: string; readonly reason: string }>();
   let wellSince: number | undefined;
@@ -82,7 +82,7 @@ function overall(verdicts: readonly string[]): string {
 
 /** Whether a roll-back is due before a step. What could not be judged holds no step up: before users are on Nomad there is little to judge. */
 export function triggersOf(
-  { failing, verdict, silentFor }: GuardianSeen,
+  { failing, verdict, silentFor }: GuardianStatus,
   silentAfter: Duration,
   rollBack: string,
 ): Outcome {

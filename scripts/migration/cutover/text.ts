@@ -15,7 +15,7 @@ type CutoverStep = Step<CutoverWorld>;
 const short = (hash: string): string => hash.slice(0, 12);
 const wayOf = (direction: Direction): string => (direction === "forward" ? "to Nomad" : "back to legacy");
 
-export function textPlan({ plan, done }: PlanOf, steps: readonly CutoverStep[]): string {
+export function formatPlan({ plan, done }: PlanOf, steps: readonly CutoverStep[]): string {
   const of = (id: string): CutoverStep | undefined => steps.find((step) => step.id === id);
   const line = (id: string, mark: string): string =>
     `  ${mark} ${id.padEnd(20)}${of(id)?.title ?? id}${of(id)?.kind === "change" ? "" : " (looks only)"}`;
@@ -27,7 +27,7 @@ export function textPlan({ plan, done }: PlanOf, steps: readonly CutoverStep[]):
   ].join("\n");
 }
 
-export function textExecution(
+export function formatExecution(
   execution: Execution,
   direction: Direction,
   { commands, environment }: CutoverSettings,
@@ -145,7 +145,7 @@ const STATES: Readonly<Record<CutoverState, string>> = {
   back: "rolled back",
 };
 
-export function textStatus(
+export function formatStatus(
   environment: string,
   { state, direction, steps, stop, entries, next }: CutoverStatus,
 ): string {

@@ -9,7 +9,7 @@ import type { StepOutcome } from "./step";
 export const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
 export type LegacyProcess = (typeof LEGACY_PROCESSES)[number];
 
-export interface LegacyWorkerSeen {
+export interface LegacyWorkerStatus {
   /** Whether the pid file names the lease's program, under which the worker runs or waits. */
   readonly underLease: boolean;
   /** "process 4711 (bun run src/jobs/worker.ts)" of the pid file; undefined when it is not alive. */
@@ -22,7 +22,7 @@ export interface LegacyWorkerSeen {
 
 /** The legacy host. Every method throws when the host cannot be reached. */
 export interface Legacy {
-  worker(): Promise<LegacyWorkerSeen>;
+  worker(): Promise<LegacyWorkerStatus>;
   /**
    * Ends the process that the pid file names, once its identity is checked; returns when it is gone.
    * @throws Error when the pid is another program's, or the process does not end
@@ -53,7 +53,7 @@ export interface WorkerLease {
 }
 
 /** A running worker, by any evidence of it. */
-export interface WriterSeen {
+export interface WorkerProcess {
   readonly side: Side;
   /** "server-1, allocation 8a3f" or "legacy, process 4711". */
   readonly where: string;
@@ -63,19 +63,19 @@ export interface WriterSeen {
 
 /** Workers by the processes of every machine. */
 export interface Workers {
-  readonly seen: readonly WriterSeen[];
+  readonly seen: readonly WorkerProcess[];
   /** Machines that could not be looked at, with why: what runs there is not known. */
   readonly hidden: readonly string[];
 }
 
 /** Real requests through the gateway's public addresses. */
-export interface TrafficSeen {
+export interface TrafficStatus {
   readonly requests: number;
   readonly failed: number;
   readonly bySide: Readonly<Record<Side, number>>;
 }
 
-export interface GuardianSeen {
+export interface GuardianStatus {
   /** Its verdict over all triggers as it stands; undefined when it never wrote one. */
   readonly verdict: string | undefined;
   /** ISO: from then until now no trigger failed and it was never silent for longer than it may be. Undefined while one fails, or it is silent. */
@@ -106,7 +106,7 @@ export interface CutoverWorld {
   coverage(signal: AbortSignal): Promise<Outcome>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
   workers(): Promise<Workers>;
-  traffic(requests: number, signal: AbortSignal): Promise<TrafficSeen>;
+  traffic(requests: number, signal: AbortSignal): Promise<TrafficStatus>;
   /** Whether every live feed has recent rows and new ones arrive, read from the platform's database. */
   freshData(signal: AbortSignal): Promise<Outcome>;
   /** The guardian's entries from `since` on, and the newest one before. */

@@ -13,7 +13,7 @@ import { EXIT } from "../../command/exit-codes";
 import { explain } from "../../data/convex/explain";
 import type { Connection } from "../../systems/connection";
 import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
-import { releaseEndedMoves, keptMoves, lastMove } from "./last-move";
+import { releaseEndedMoves, listStoredMoves, lastMove } from "./last-move";
 import { moveWorld, type MoveAccess } from "./move-world";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
@@ -22,7 +22,7 @@ import { moveSettings } from "./settings";
 import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
 import { runPreflight } from "./steps/preflight";
-import { moveStatus, textFreeze, textStatus } from "./text";
+import { moveStatus, formatFreeze, formatStatus } from "./text";
 import type { World } from "./world";
 
 export interface MoveDependencies extends CommandIo {
@@ -88,8 +88,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     const printStatus = (error?: unknown): void => {
       const status = moveStatus(mover.journal.entries(), mover.settings, now());
       if (json) write(formatJson({ ...status, error: error === undefined ? null : explain(error) }));
-      else if (error === undefined) write(textStatus(status));
-      else logError([...textFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
+      else if (error === undefined) write(formatStatus(status));
+      else logError([...formatFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
     };
     try {
       await what();
@@ -136,7 +136,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
         withMovesLocked(task, flags.appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const settings = moveSettings(env);
-          const kept = keptMoves(folder);
+          const kept = listStoredMoves(folder);
           const last = lastMove(kept);
           const unfinished =
             last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
@@ -232,11 +232,11 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       run(
         ({ env, now, printResult }) => {
           const folder = folderOf(env);
-          const kept = keptMoves(folder);
+          const kept = listStoredMoves(folder);
           const last = lastMove(kept) ?? kept.at(0);
           const status = last ? moveStatus(last.journal.entries(), moveSettings(env), now()) : null;
           printResult(status, () =>
-            status ? textStatus(status) : `No data move of "${env.name}" was ever begun on this machine.`,
+            status ? formatStatus(status) : `No data move of "${env.name}" was ever begun on this machine.`,
           );
           return status && ["open", "undoing"].includes(status.state) ? EXIT.failed : EXIT.ok;
         },
@@ -270,7 +270,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       run((task, { giveUpNewWrites, tradingHaltedByHand }: UndoFlags, command: Command) =>
         withMovesLocked(task, command.optsWithGlobals<Flags>().appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
-          const last = lastMove(keptMoves(folder, now));
+          const last = lastMove(listStoredMoves(folder, now));
           if (!last) throw refusal([`no data move of "${env.name}" was ever begun on this machine`]);
           const { id, journal } = last;
           const { state } = replayJournal(journal.entries());

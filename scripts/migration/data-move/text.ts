@@ -99,7 +99,7 @@ const STATES: Readonly<Record<JournalState["state"], string>> = {
 };
 const MARKS = { done: "done  ", begun: "BEGUN ", undone: "undone", waiting: "      " } as const;
 
-export function textStatus(status: MoveStatus): string {
+export function formatStatus(status: MoveStatus): string {
   const over = status.state === "finished" || status.state === "undone";
   return [
     `Data move ${status.move}: ${STATES[status.state]}`,
@@ -110,7 +110,7 @@ export function textStatus(status: MoveStatus): string {
         ({ title, state, seconds: took }) =>
           `  ${MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
       ),
-    ...textFreeze(status),
+    ...formatFreeze(status),
     ...(status.failure
       ? [
           `  stopped at "${PLAN.find(({ id }) => id === status.failure?.step)?.title ?? status.failure.step}": ${status.failure.message}`,
@@ -121,7 +121,7 @@ export function textStatus(status: MoveStatus): string {
 }
 
 /** The freeze in a line or two; while it lasts, that it does. */
-export function textFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, lasts: boolean): string[] =>
     took === undefined
       ? []

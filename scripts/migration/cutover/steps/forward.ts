@@ -6,7 +6,7 @@ import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step, type StepContext } from "../step";
 import { BUDGET_TEXT } from "../watch-progress";
 import type { CutoverWorld } from "../world";
-import { given, oneWriter } from "./outcomes";
+import { judgeHandover, judgeSingleWorker } from "./outcomes";
 import { checkTrading, watch } from "./watch";
 
 type CutoverStep = Step<CutoverWorld>;
@@ -112,7 +112,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [commands.why, `or go back: ${commands.rollBack}`],
       downtime: settings.handoverDowntime,
       perform: async ({ world, signal }) =>
-        given(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
+        judgeHandover(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
     },
     {
       id: "one-writer",
@@ -122,7 +122,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       normal: "one worker, by allocations, lease, processes on every machine and connections to the exchange",
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [`go back at once: ${commands.rollBack}`],
-      perform: async ({ world }) => oneWriter(await world.workers(), "nomad", await world.lease.holder(), settings),
+      perform: async ({ world }) =>
+        judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings),
     },
     {
       id: "switch-traffic",

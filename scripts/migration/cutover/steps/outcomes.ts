@@ -5,7 +5,7 @@ import type { CutoverSettings } from "../settings";
 import type { Workers } from "../world";
 
 /** The outcome of a hand-over. */
-export function given(result: GiveResult, { commands }: CutoverSettings): Outcome {
+export function judgeHandover(result: GiveResult, { commands }: CutoverSettings): Outcome {
   switch (result.outcome) {
     case "given":
       return {
@@ -44,7 +44,7 @@ export function given(result: GiveResult, { commands }: CutoverSettings): Outcom
 }
 
 /** Exactly one worker, and it is this side's. */
-export function oneWriter(
+export function judgeSingleWorker(
   { seen, hidden }: Workers,
   side: "legacy" | "nomad",
   holder: string | undefined,

@@ -5,7 +5,7 @@ import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step } from "../step";
 import type { CutoverWorld } from "../world";
 import { landOn } from "./forward";
-import { given, oneWriter } from "./outcomes";
+import { judgeHandover, judgeSingleWorker } from "./outcomes";
 
 export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverWorld>[] {
   const { commands } = settings;
@@ -45,7 +45,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         await world.legacy.start("worker");
         const { running, ours, underLease } = await world.legacy.worker();
         if (underLease)
-          return given(await world.lease.give("legacy", { legacyWorkerStopped: false }, signal), settings);
+          return judgeHandover(await world.lease.give("legacy", { legacyWorkerStopped: false }, signal), settings);
         // One without the lease takes none, and nobody else may: it is seen by its process.
         return running !== undefined && ours
           ? {
@@ -115,7 +115,12 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         const { world } = context;
         // A legacy worker without the lease holds none; that no other does is what counts.
         const holder = await world.lease.holder();
-        const writer = oneWriter(await world.workers(), "legacy", holder === undefined ? "legacy" : holder, settings);
+        const writer = judgeSingleWorker(
+          await world.workers(),
+          "legacy",
+          holder === undefined ? "legacy" : holder,
+          settings,
+        );
         return writer.verdict === "pass" ? { ...writer, detail: `${landed.detail}; ${writer.detail}` } : writer;
       },
     },

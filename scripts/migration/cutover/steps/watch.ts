@@ -4,8 +4,8 @@ import { readGuardian } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { StepContext, StepOutcome } from "../step";
 import { BUDGET_TEXT, FAILOVER_BUDGET, measureWatch, type WatchProgress } from "../watch-progress";
-import type { CutoverWorld, GuardianSeen } from "../world";
-import { oneWriter } from "./outcomes";
+import type { CutoverWorld, GuardianStatus } from "../world";
+import { judgeSingleWorker } from "./outcomes";
 
 type Context = StepContext<CutoverWorld>;
 
@@ -16,7 +16,7 @@ const RECHECK_MS = 10_000;
 export async function checkTrading({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
   // The data check takes 15 s, so it goes first and the worker is the last thing seen.
   const data = await world.freshData(signal);
-  const worker = oneWriter(await world.workers(), "nomad", await world.lease.holder(), settings);
+  const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
   return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
 }
@@ -75,7 +75,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
   }
 }
 
-function explainGuardian({ failing, silentFor }: GuardianSeen, { commands }: CutoverSettings): Outcome {
+function explainGuardian({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): Outcome {
   if (failing.length > 0)
     return fail(
       `a roll-back trigger fails, as the guardian sees it: ${failing.join("; ")}`,

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fail, pass } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
-import { lastMove, type KeptMove } from "../../data-move/last-move";
+import { lastMove, type StoredMove } from "../../data-move/last-move";
 import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { recordMove } from "../../data-move/record";
@@ -15,14 +15,14 @@ import { markUnchanged, type StepOutcome } from "../step";
 /** As `gvfx data move` names it, in the folder of its move. */
 const SNAPSHOT = "legacy.zip";
 
-export interface DataMoveSeen {
+export interface DataMoveStatus {
   readonly verdict: string | undefined;
   /** Path on this machine, where it may be gone; undefined when the evidence names no move. */
   readonly snapshot: string | undefined;
 }
 
 /** @param folder where this machine keeps its moves */
-export function dataMoveSeen({ verdict, record }: Evidence, folder: string): DataMoveSeen {
+export function readDataMove({ verdict, record }: Evidence, folder: string): DataMoveStatus {
   const move = recordMove(record);
   return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT) };
 }
@@ -35,9 +35,9 @@ export async function snapshotKept(path: string, check: CheckSnapshot): Promise<
 export interface DataBackOptions {
   /** Where this machine keeps its moves, for sentences. */
   readonly folder: string;
-  readonly kept: readonly KeptMove[];
+  readonly kept: readonly StoredMove[];
   readonly evidence: () => Promise<Evidence>;
-  readonly mover: (move: KeptMove) => Promise<MoveRunOptions>;
+  readonly mover: (move: StoredMove) => Promise<MoveRunOptions>;
   /** How an operator sees and does it. */
   readonly commands: { readonly status: string; readonly undo: string };
 }

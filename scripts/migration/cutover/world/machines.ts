@@ -1,5 +1,5 @@
 /** The workers of every machine that can run one. */
-import type { WriterSeen, Workers } from "../world";
+import type { WorkerProcess, Workers } from "../world";
 import { parseWriters, writersScript } from "./writers";
 
 export interface WorkerMachine {
@@ -16,10 +16,10 @@ export interface MachinesOptions {
 }
 
 /** Every machine is looked at, also after one that cannot be. */
-export async function seeWorkers({ machines, exchange }: MachinesOptions): Promise<Workers> {
+export async function findWorkers({ machines, exchange }: MachinesOptions): Promise<Workers> {
   const script = writersScript(exchange);
   const looks = await Promise.all(
-    machines.map(async ({ name, run }): Promise<readonly WriterSeen[] | string> => {
+    machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {
       try {
         return parseWriters(await run(script), name);
       } catch (error) {

@@ -14,7 +14,7 @@ export interface PlanOptions {
 }
 
 /** Every stack is planned, also after one that cannot be: all that is pending is said at once. */
-export async function seePlans({ stacks, hasChanges, signal }: PlanOptions): Promise<Plans> {
+export async function checkPlans({ stacks, hasChanges, signal }: PlanOptions): Promise<Plans> {
   const plans = new Map<string, "empty" | "changes" | { readonly problem: string }>();
   for (const stack of stacks) {
     signal.throwIfAborted();

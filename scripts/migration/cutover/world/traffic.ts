@@ -3,7 +3,7 @@ import { SIDE_HEADER } from "../../../../constructs/gateway/haproxy";
 import { Duration } from "../../../../contracts/units";
 import { request } from "../../../systems/http";
 import type { Connection } from "../../../systems/connection";
-import type { TrafficSeen } from "../world";
+import type { TrafficStatus } from "../world";
 
 /** A page or a read answers within a second; nobody waits for longer than the gateway itself does for ordinary calls. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
@@ -26,7 +26,7 @@ export function gatewayUrls({ env, urls }: Connection): string[] {
 }
 
 /** Asks the addresses in turn. An answer of 500 or more, one that the gateway gives itself, and none at all are failures. */
-export async function seeTraffic({ urls, requests, signal }: TrafficOptions): Promise<TrafficSeen> {
+export async function checkTraffic({ urls, requests, signal }: TrafficOptions): Promise<TrafficStatus> {
   const bySide = { nomad: 0, legacy: 0 };
   let failed = 0;
   let made = 0;

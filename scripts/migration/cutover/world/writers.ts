@@ -1,6 +1,6 @@
 /** Which workers run on a machine, by its processes, and what connections to the exchange they hold. */
 import type { Side } from "../../../systems/sides";
-import type { WriterSeen } from "../world";
+import type { WorkerProcess } from "../world";
 
 /** Part of the worker's command line, as the app starts it. */
 export const WORKER_PROGRAM = "jobs/worker.ts";
@@ -49,7 +49,7 @@ done`;
  * @param machine for sentences
  * @throws Error when it is not the script's output
  */
-export function parseWriters(lines: readonly string[], machine: string): WriterSeen[] {
+export function parseWriters(lines: readonly string[], machine: string): WorkerProcess[] {
   const words = lines.map((line) => line.split(" "));
   const parents = new Map(words.filter(([kind]) => kind === "parent").map(([, pid, parent]) => [pid, parent]));
   if (parents.size === 0)

@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
 import { refusal, type Step, type StepContext } from "../step";
 import type { Timescale } from "../world";
-import { stillFrozen } from "./freeze";
+import { requireFrozen } from "./freeze";
 import { asPreflightSaw, databaseInUse, foundFromHost } from "./source";
 
 /** More are counted, not listed. */
@@ -37,7 +37,7 @@ export const exportData: Step<"export"> = {
           ),
         ),
       );
-    await stillFrozen(context);
+    await requireFrozen(context);
     return { file: path, bytes: report.bytes, sha256: report.sha256, tables: report.tables, files: report.files };
   },
 };
@@ -48,7 +48,7 @@ export const importData: Step<"import"> = {
   phase: "freeze",
   undoneLate: true,
   async run(context) {
-    await stillFrozen(context);
+    await requireFrozen(context);
     await asPreflightSaw(context);
     await context.world.target.importFrom(context.fact("export").file);
     return {};
@@ -195,7 +195,7 @@ export async function stillAsExported(
   database = context.fact("preflight").timescale,
 ): Promise<void> {
   const { world, file, fact, settings } = context;
-  await stillFrozen(context);
+  await requireFrozen(context);
   const again = file("legacy-again.zip");
   await world.source.exportTo(again);
   const diffs = await world.snapshots.diff(fact("export").file, again);

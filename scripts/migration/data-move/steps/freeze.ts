@@ -221,9 +221,9 @@ export const stop: Step<"stop"> = {
     await asPreflightSaw(context);
     // The worker first: it asks the API for nothing, and the API waits for nobody.
     for (const writer of WRITERS) await world.host.stop(writer);
-    await mustBeDead(world, `although it was stopped: ${COMES_BACK}`);
+    await requireStopped(world, `although it was stopped: ${COMES_BACK}`);
     await world.clock.wait(COMES_BACK_WITHIN_MS, signal);
-    await mustBeDead(world, `again: ${COMES_BACK}`);
+    await requireStopped(world, `again: ${COMES_BACK}`);
     return {};
   },
   async undo(context) {
@@ -246,7 +246,7 @@ export const stop: Step<"stop"> = {
 };
 
 /** @param when what follows "runs" in the sentence */
-export async function mustBeDead({ host, api }: World, when: string): Promise<void> {
+export async function requireStopped({ host, api }: World, when: string): Promise<void> {
   const { writers } = await host.inspect();
   const alive = WRITERS.flatMap((writer) => {
     const { running, strangers } = writers[writer];
@@ -327,9 +327,9 @@ function changesBetween(before: Seen, after: Seen): string[] {
 }
 
 /** Checks that nothing was written since the export. @throws UserError when the copy is out of date */
-export async function stillFrozen({ world, fact, settings }: StepContext): Promise<void> {
+export async function requireFrozen({ world, fact, settings }: StepContext): Promise<void> {
   const anew = `${settings.commands.undo}; then ${settings.commands.move}`;
-  await mustBeDead(
+  await requireStopped(
     world,
     `during the freeze: what it writes is not in the copy. Find out what started it, and begin anew: ${anew}`,
   );

@@ -6,7 +6,7 @@ import { evidenceRecord, recordMove } from "../record";
 import { refusal, type Step, type StepContext } from "../step";
 import { WRITERS } from "../../../systems/legacy/types";
 import { requireExportedRows, stillAsExported } from "./data";
-import { killSwitchAsItWas, stillFrozen, untilHealthy } from "./freeze";
+import { killSwitchAsItWas, requireFrozen, untilHealthy } from "./freeze";
 import { foundFromHost, requireRunning, startWriters } from "./source";
 
 const LOOK_EVERY_MS = 2_000;
@@ -49,7 +49,7 @@ async function proofIsFresh(context: StepContext): Promise<void> {
   const { world, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= PROOF_LASTS_MS)
-    return stillFrozen(context);
+    return requireFrozen(context);
   // An attempt that broke off may have changed the address of legacy's database already.
   const database = fact("preflight").timescale && attempts("switch") === 1;
   if (fact("preflight").timescale && !database)

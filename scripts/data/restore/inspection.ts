@@ -5,17 +5,17 @@ import type { Environment } from "../../../environments/schema";
 import { runScript, SshFailure } from "../../systems/ssh";
 import type { RestoreAccess } from "./restore-access";
 import { DATA_JOBS } from "./jobs";
-import { lookScript, parseLook } from "./look";
+import { inspectScript, parseNodeFacts } from "./node-facts";
 import { listScript, manifestsScript } from "./repository";
 import { restorePoints } from "./points";
 import { parseBackupManifest, type BackupManifest } from "../../../contracts/backup";
 import {
-  isSilent,
+  isUnreachable,
   type NodeFacts,
   type RepositorySource,
   type RestoreFacts,
   type RestorePoint,
-  type SilentNode,
+  type UnreachableNode,
 } from "./types";
 
 /** How a Nomad server passes on that a question to its leader came to nothing. What the leader itself refuses is in other words. */
@@ -25,18 +25,18 @@ const ELECTION_TRIES = 10;
 const ELECTION_LOOK = Duration.seconds(2);
 
 /** Every app node, as far as it answers. */
-export function lookAtNodes(
+export function inspectNodes(
   env: Environment,
   access: RestoreAccess,
   signal?: AbortSignal,
-): Promise<(NodeFacts | SilentNode)[]> {
+): Promise<(NodeFacts | UnreachableNode)[]> {
   return Promise.all(
-    env.nodes.map(async ({ name, volumesRoot }): Promise<NodeFacts | SilentNode> => {
+    env.nodes.map(async ({ name, volumesRoot }): Promise<NodeFacts | UnreachableNode> => {
       try {
-        return parseLook(
+        return parseNodeFacts(
           name,
           volumesRoot,
-          await runScript(access.machine(name), lookScript(volumesRoot, access.references), {
+          await runScript(access.machine(name), inspectScript(volumesRoot, access.references), {
             variables: access.sshVariables,
             signal,
           }),
@@ -56,7 +56,7 @@ export function lookAtNodes(
  */
 export function chooseSource(
   env: Pick<Environment, "nodes" | "dataPlane">,
-  nodes: readonly (NodeFacts | SilentNode)[],
+  nodes: readonly (NodeFacts | UnreachableNode)[],
   from: string | undefined,
 ): RepositorySource {
   if (from === "s3") return { kind: "s3" };
@@ -67,10 +67,10 @@ export function chooseSource(
       );
     return { kind: "local", node: from };
   }
-  const having = nodes.flatMap((node) => (!isSilent(node) && node.hasRepository ? [node.name] : []));
+  const having = nodes.flatMap((node) => (!isUnreachable(node) && node.hasRepository ? [node.name] : []));
   const found = having.find((name) => name !== env.dataPlane.node) ?? having[0];
   if (found !== undefined) return { kind: "local", node: found };
-  const silent = nodes.filter(isSilent).map(({ name, silent: why }) => `${name} does not answer: ${why}`);
+  const silent = nodes.filter(isUnreachable).map(({ name, silent: why }) => `${name} does not answer: ${why}`);
   throw new Error(
     `no node that answers has a repository of backups${silent.length > 0 ? ` (${silent.join("; ")})` : ""}; ` +
       `${env.dataPlane.backup.s3 ? "restore from the second copy: --from s3" : "bring the node with the backups back; there is no second copy (dataPlane.backup.s3)"}`,
@@ -141,7 +141,7 @@ export function parseManifests(lines: readonly string[]): ReadonlyMap<string, Ba
  * @param signal ends the asking, with an AbortError
  * @param every between two questions. @default 2 s
  */
-export async function lookAtJobs(
+export async function inspectJobs(
   access: Pick<RestoreAccess, "jobs">,
   signal?: AbortSignal,
   every = ELECTION_LOOK,

@@ -2,7 +2,7 @@
 import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
-export interface Now {
+export interface LiveState {
   /** Where workers run, a sentence's part each. */
   readonly workers: readonly string[];
   /** Machines that could not be looked at. */
@@ -10,12 +10,12 @@ export interface Now {
   readonly traffic: string | undefined;
 }
 
-export async function seeNow(world: Pick<CutoverWorld, "workers" | "switches">): Promise<Now> {
+export async function readLiveState(world: Pick<CutoverWorld, "workers" | "switches">): Promise<LiveState> {
   const [{ seen, hidden }, { traffic }] = await Promise.all([world.workers(), world.switches()]);
   return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), hidden, traffic };
 }
 
-export function textNow({ workers, hidden, traffic }: Now, { commands }: CutoverSettings): string {
+export function formatLiveState({ workers, hidden, traffic }: LiveState, { commands }: CutoverSettings): string {
   const unseen = hidden.length > 0 ? ` (not seen: ${hidden.join("; ")})` : "";
   const worker =
     workers.length === 1

@@ -51,7 +51,7 @@ export const USERS_OF_VOLUME = `users_of() {
 }`;
 
 /** @param images that a restore uses, by reference */
-export function lookScript(volumesRoot: string, images: readonly string[]): string {
+export function inspectScript(volumesRoot: string, images: readonly string[]): string {
   return script(`root=${quoted(volumesRoot)}
 for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "missing $program"; done
 command -v docker >/dev/null && { docker info >/dev/null 2>&1 || echo "missing docker"; }
@@ -83,7 +83,7 @@ docker ps --all --filter label=${CONTAINER_LABEL} --format 'restoring {{.Names}}
 }
 
 /** @throws Error when the answer is not what the script prints */
-export function parseLook(name: string, volumesRoot: string, lines: readonly string[]): NodeFacts {
+export function parseNodeFacts(name: string, volumesRoot: string, lines: readonly string[]): NodeFacts {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const freeBytes = Number(values("free")[0] ?? NaN);
