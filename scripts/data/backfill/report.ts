@@ -60,4 +60,3 @@ export interface CoverageReport {
   /** Pair by pair in their order, feed by feed in FEED_NAMES' order. */
   readonly cells: readonly CoverageCell[];
 }
-

@@ -108,7 +108,9 @@ export class Breaker {
       await Promise.all(
         targetsOf(names, this.props.machines).map(async (target) =>
           (await this.planInjections(action, target, options)).map((injection) =>
-            injection.record && group(target) ? { ...injection, record: { ...injection.record, group: group(target) } } : injection,
+            injection.record && group(target)
+              ? { ...injection, record: { ...injection.record, group: group(target) } }
+              : injection,
           ),
         ),
       )
