@@ -262,3 +262,8 @@ export function secretFor(job: JobName, field: string): Secret {
     );
   return secret;
 }
+
+/** Without Vault, the Nomad variable that holds the fields of a secret's path. */
+export function secretVariable(path: string): string {
+  return `secrets/${path}`;
+}

@@ -4,7 +4,6 @@ import {
   appNodeSchema,
   consulSchema,
   nomadSchema,
-  tailnetSchema,
   vaultSchema,
   versionsSchema,
   vultrSchema,
@@ -29,6 +28,7 @@ import {
   rolloutSchema,
   tuningSchema,
 } from "./schema/platform";
+import { tailnetSchema } from "./schema/tailnet";
 
 export const environmentSchema = z.strictObject({
   name: label("production"),
@@ -52,7 +52,8 @@ export const environmentSchema = z.strictObject({
   /** Left out: any address will do, and nobody asks for it. */
   egress: egressSchema.optional(),
   consul: consulSchema,
-  vault: vaultSchema,
+  /** Left out: secrets are kept in Nomad Variables. */
+  vault: vaultSchema.optional(),
   images: imagesSchema,
   ports: portsSchema,
   replicas: replicasSchema,
@@ -87,4 +88,9 @@ export type AppNode = Environment["nodes"][number];
 /** The app node that does not hold the data: it has the backups, and what was measured. */
 export function nodeWithoutData({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode {
   return nodes.find(({ name }) => name !== dataPlane.node)!;
+}
+/** Whether the Consul agent on a node or the witness is the operator's own, which the platform uses and never changes. */
+export function hasExistingConsul(env: Pick<Environment, "nodes" | "witness" | "consul">, name: string): boolean {
+  const address = [...env.nodes, env.witness].find((node) => node.name === name)?.tailnetAddress;
+  return env.consul.servers.some((server) => server === address) || Boolean(env.consul.existingAgents?.includes(name));
 }

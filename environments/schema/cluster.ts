@@ -1,5 +1,6 @@
 /** Nodes and the three control planes: Nomad, Consul, Vault. */
 import * as z from "zod";
+import { adoptionSchema } from "./adoption";
 import {
   count,
   duration,
@@ -71,6 +72,8 @@ export const witnessSchema = z.strictObject({
   name: label("witness"),
   /** Address of a machine that exists already. Left out when Vultr makes the machine: the address is then read back. */
   tailnetAddress: tailnetAddress("100.64.0.13").optional(),
+  /** Full device name of a machine that exists already, so that foundation tags it. Left out: its tags are left alone. */
+  tailnetName: nonEmpty("witness.example-tailnet.ts.net").optional(),
   ssh: sshSchema,
 });
 
@@ -121,12 +124,16 @@ export const nomadSchema = z.strictObject({
    * With it, data-plane, app and cutover read no other stack's state, so planning them needs none of foundation's secrets.
    */
   authorityFile: nonEmpty("environments/production.ca.pem"),
+  /** Takes over the Nomad cluster that already runs on the nodes. Left out: foundation refuses such nodes. */
+  adopt: adoptionSchema.optional(),
 });
 
 export const consulSchema = z.strictObject({
   address: url("https://100.64.0.21:8501"),
-  /** Tailnet addresses of the existing servers. */
+  /** Tailnet addresses of the existing servers. A node with one of these addresses keeps its own agent and configuration. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
+  /** Nodes that already run a Consul client agent, which is used as it is. Left out: none. */
+  existingAgents: z.array(label("server-1")).optional(),
   datacenter: label("dc1"),
   /** DNS domain. A second environment on the same tailnet needs another one, since split DNS is by domain. */
   domain: withExample(z.string().regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/), "consul"),
@@ -158,37 +165,3 @@ export const vaultSchema = z.strictObject({
   /** Life of a task's Vault token between renewals. */
   tokenPeriod: duration("30m"),
 });
-
-export const tailnetSchema = z.discriminatedUnion("enabled", [
-  z.strictObject({
-    enabled: z.literal(true),
-    /** As the admin console shows it; "-" with your own control server. */
-    name: nonEmpty("example.com"),
-    /** Address of your own control server (headscale); left out for Tailscale's service. */
-    controlServer: url("https://headscale.example.com").optional(),
-    /** Prefix of every tag that this environment owns; another environment on the tailnet needs another. */
-    tagPrefix: label("gvfx"),
-    /** Users of the app. They reach the frontend and the API, nothing else. */
-    userGroup: withExample(
-      z.string().regex(/^(group:[a-z0-9-]+|autogroup:member)$/, "must be a group"),
-      "group:gvfx-users",
-    ),
-    userGroupMembers: z.array(withExample(z.email(), "user@example.com")),
-    /** Operators. They reach SSH, Nomad, Vault and Consul. */
-    operatorGroup: withExample(z.string().regex(/^group:[a-z0-9-]+$/, "must be a group"), "group:gvfx-operators"),
-    operators: z.array(withExample(z.email(), "operator@example.com")).min(1),
-    /** Tag of an existing exit node for the worker's traffic to exchanges; left out when nodes use their own way out. */
-    exitNodeTag: withExample(z.string().regex(/^tag:[a-z0-9-]+$/), "tag:exit-frankfurt").optional(),
-    /** Tag that the OAuth client of the Tailscale provider carries, so it may mint keys for our tags; left out when the provider uses an administrator's API key. */
-    oauthClientTag: withExample(z.string().regex(/^tag:[a-z0-9-]+$/), "tag:automation").optional(),
-    /** Tag of the ephemeral nodes that plan pull requests (docs/review.md). They reach Nomad's API, and nothing else. Left out when there are none. */
-    reviewTag: withExample(z.string().regex(/^tag:[a-z0-9-]+$/), "tag:review").optional(),
-    /** Tags of the existing Consul and Vault servers. */
-    consulTag: withExample(z.string().regex(/^tag:[a-z0-9-]+$/), "tag:consul"),
-    vaultTag: withExample(z.string().regex(/^tag:[a-z0-9-]+$/), "tag:vault"),
-  }),
-  z.strictObject({
-    enabled: z.literal(false),
-    reason: nonEmpty("the lab's network is a container network in the same range"),
-  }),
-]);
