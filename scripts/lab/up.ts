@@ -18,6 +18,7 @@ import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { Step, StepContext, Steps } from "../procedure/step";
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
+import { terraformBinary } from "../systems/terraform/binary";
 import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
 import { giveWorkerOnce } from "./worker-owner";
 import { leaseAccess, leaseCommands } from "../worker/lease-access";
@@ -170,7 +171,7 @@ async function checkMachine(env: Environment, lab: Lab): Promise<void> {
       () => undefined,
       (error: Error) => error.message,
     ),
-    answers("terraform", "version"),
+    answers(terraformBinary(), "version"),
     answers("ssh", "-V"),
   ]);
   const foreign =

@@ -7,6 +7,7 @@ import { makeStatesPrivate } from "../../../constructs/state/privacy";
 import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
+import { terraformBinary } from "./binary";
 import { requireExistingState } from "./former-states";
 import { reportRunWaits } from "./run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
@@ -48,7 +49,7 @@ export class Terraform {
 
   /** For messages: how a person runs Terraform in the stack. */
   commandIn(stack: AnyStackId): string {
-    return `terraform -chdir=${this.folder(stack)}`;
+    return `${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
   /** Writes the stacks as the environment and its files say now. */
@@ -197,7 +198,7 @@ export class Terraform {
         ? reportRunWaits(stack, onLine ?? ((line) => void process.stderr.write(`${line}\n`)))
         : undefined;
     const lines = waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line));
-    return run("terraform", args, {
+    return run(terraformBinary(), args, {
       ...others,
       onLine: lines,
       cwd: this.folder(stack),
