@@ -1,4 +1,4 @@
-/** From three machines and an existing Consul and Vault to a Nomad cluster that jobs can be deployed to. */
+/** From three machines and an existing Consul to a Nomad cluster that jobs can be deployed to. */
 import { TerraformOutput, type ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
@@ -115,14 +115,15 @@ export class FoundationStack extends PlatformStack {
 
     const access = new NomadAccess(this, "access", { namespace, protect, dependsOn: [acl.done] });
     const workloads = { namespace, jwksCaPem: pki.caCertPem, protect, dependsOn: [acl.done] };
-    new VaultWorkloads(this, "vault-workloads", {
-      ...workloads,
-      kvMount: vault.kvMount,
-      authPath: vault.authPath,
-      tokenPeriod: vault.tokenPeriod,
-      consulDomain: consul.domain,
-      raftSnapshots: environment.dataPlane.backup.clusterSnapshots.vault.permitted,
-    });
+    if (vault)
+      new VaultWorkloads(this, "vault-workloads", {
+        ...workloads,
+        kvMount: vault.kvMount,
+        authPath: vault.authPath,
+        tokenPeriod: vault.tokenPeriod,
+        consulDomain: consul.domain,
+        raftSnapshots: environment.dataPlane.backup.clusterSnapshots.vault?.permitted ?? false,
+      });
     new ConsulWorkloads(this, "consul-workloads", {
       ...workloads,
       domain: consul.domain,

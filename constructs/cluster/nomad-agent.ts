@@ -67,7 +67,7 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     client: node.role === "app" ? clientBlock(node) : { enabled: false },
     ...(node.role === "app" ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
     consul: consulBlock(env),
-    vault: vaultBlock(env, node),
+    ...(env.vault && { vault: vaultBlock(env.vault, node) }),
     // The rollout reads from it whether a server may be lost.
     telemetry: {
       prometheus_metrics: true,
@@ -173,7 +173,7 @@ function consulBlock({ nomad }: Environment): Block {
   };
 }
 
-function vaultBlock({ vault }: Environment, node: ClusterNode): Block {
+function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode): Block {
   return {
     enabled: true,
     jwt_auth_backend_path: vault.authPath,

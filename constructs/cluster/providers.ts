@@ -13,10 +13,9 @@ export function foundationProviders(scope: Construct, environment: Environment):
   new TlsProvider(scope, "tls");
   new RandomProvider(scope, "random");
   // VAULT_TOKEN, CONSUL_HTTP_TOKEN. No child token: it is one more secret, and could expire in the middle of an apply.
-  new VaultProvider(scope, "vault", {
-    address: environment.vault.operatorAddress ?? environment.vault.address,
-    skipChildToken: true,
-  });
+  const { vault } = environment;
+  if (vault)
+    new VaultProvider(scope, "vault", { address: vault.operatorAddress ?? vault.address, skipChildToken: true });
   consulProvider(scope, environment);
   // TAILSCALE_OAUTH_CLIENT_ID and _SECRET, or TAILSCALE_API_KEY.
   if (environment.tailnet.enabled) {

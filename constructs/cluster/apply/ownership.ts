@@ -20,7 +20,7 @@ export function ownershipSettings(env: Environment, root: string = ""): Readonly
     ...[env.nomad.dataDir, "/opt/nomad/data"].flatMap((data) => [`${data}/server/raft`, `${data}/client/state.db`]),
     ...[env.consul.dataDir, "/opt/consul"].flatMap((data) => [`${data}/raft`, `${data}/serf`]),
   ];
-  const placedByOperator = [env.consul.caFile, env.consul.gossipKeyFile, env.vault.caFile];
+  const placedByOperator = [env.consul.caFile, env.consul.gossipKeyFile, env.vault?.caFile];
   return {
     state: root + ROLLOUT_STATE,
     consul_unit: root + consul.unit,
