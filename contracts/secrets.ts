@@ -4,7 +4,7 @@
  * what a policy grants.
  */
 import { ENV_CONTRACT } from "./env";
-import { APP_SERVICE_JOB, JOBS, type AppService, type JobName } from "./services";
+import { APP_SERVICE_JOB, JOB_KEYS, JOBS, type AppService, type JobName } from "./services";
 
 export interface Secret {
   /** Field of the KV entry; for the app's secrets it is the environment key. */
@@ -247,6 +247,11 @@ export function secretsFor(job: JobName): Secret[] {
 /** Vault paths (below the mount) that a job may read, each once, sorted. */
 export function secretPathsFor(job: JobName): string[] {
   return [...new Set(secretsFor(job).map((secret) => secret.path))].sort();
+}
+
+/** Jobs that read a secret; the others get no policy in the secret store. */
+export function jobsWithSecrets(): JobName[] {
+  return JOB_KEYS.map((key) => JOBS[key]).filter((job) => secretPathsFor(job).length > 0);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** What each holder may read or write in Vault, as data: exact paths, no wildcard. */
 import { SECRETS, secretPathsFor } from "../../contracts/secrets";
-import { JOB_KEYS, JOBS, type JobName } from "../../contracts/services";
+import { JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
 export type VaultCapability = "create" | "read" | "update" | "patch" | "list";
@@ -10,10 +10,7 @@ export type VaultRules = {
   readonly path: Readonly<Record<string, { readonly capabilities: readonly VaultCapability[] }>>;
 };
 
-/** Jobs that read a secret; the others get no role, so they cannot log in at all. */
-export function jobsWithSecrets(): JobName[] {
-  return JOB_KEYS.map((key) => JOBS[key]).filter((job) => secretPathsFor(job).length > 0);
-}
+export { jobsWithSecrets } from "../../contracts/secrets";
 
 /** What integrated storage answers with a snapshot of all that Vault holds, encrypted as Vault itself encrypts it. */
 export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";

@@ -33,7 +33,12 @@ export function backupFindings({
       message: `${backup.checkEvery} is shorter than the interval ${backup.interval}: the check is a part of a run`,
       example: "24h",
     });
-  if (clusterSnapshots.vault.permitted) {
+  if (clusterSnapshots.vault?.permitted && !vault)
+    findings.push({
+      path: `${AT}.clusterSnapshots.vault`,
+      message: "asks for snapshots of Vault, but the environment has no vault section; remove it",
+    });
+  if (clusterSnapshots.vault?.permitted && vault) {
     const { authority } = clusterSnapshots.vault;
     const path = `${AT}.clusterSnapshots.vault.authority`;
     if (authority && "file" in authority && !lab)

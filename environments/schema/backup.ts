@@ -50,10 +50,12 @@ export const backupSchema = z.strictObject({
       z.strictObject({ permitted: z.literal(true) }),
       refused("its snapshot needs a token that could do anything"),
     ]),
-    /** Only where Vault keeps its data itself (integrated storage). `authority` signed Vault's certificate; left out for a public one. */
-    vault: z.discriminatedUnion("permitted", [
-      z.strictObject({ permitted: z.literal(true), authority: authoritySchema.optional() }),
-      refused("Vault's storage is Consul's"),
-    ]),
+    /** Only for a Vault with integrated storage. `authority` is the CA of Vault's certificate, unless that is public. Left out: no snapshot of Vault. */
+    vault: z
+      .discriminatedUnion("permitted", [
+        z.strictObject({ permitted: z.literal(true), authority: authoritySchema.optional() }),
+        refused("Vault's storage is Consul's"),
+      ])
+      .optional(),
   }),
 });

@@ -1,0 +1,38 @@
+/**
+ * Nomad Variables as the secret store: one ACL policy for each job that reads secrets, attached to the job's
+ * workload identities. Terraform manages no secret variable, so no value enters its state or a plan.
+ */
+import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
+import type { ITerraformDependable } from "cdktf";
+import { Construct } from "constructs";
+import { jobsWithSecrets, secretPathsFor, secretVariable } from "../../contracts/secrets";
+import type { JobName } from "../../contracts/services";
+import { nomadPolicyText, type NomadRules } from "../access/nomad-rules";
+
+export interface VariableWorkloadsProps {
+  /** Nomad namespace of the jobs and of their secrets. */
+  readonly namespace: string;
+  /** What must exist first: the namespace. @default none */
+  readonly dependsOn?: ITerraformDependable[];
+}
+
+export class VariableWorkloads extends Construct {
+  constructor(scope: Construct, id: string, { namespace, dependsOn }: VariableWorkloadsProps) {
+    super(scope, id);
+    for (const jobId of jobsWithSecrets())
+      new AclPolicy(this, `policy-${jobId}`, {
+        name: `${namespace}-secrets-${jobId}`,
+        description: `Secrets that ${jobId} reads`,
+        rulesHcl: nomadPolicyText(secretReaderRules(namespace, jobId)),
+        // Nomad gives each run of a periodic or dispatched job the policies of its parent.
+        jobAcl: { namespace, jobId },
+        dependsOn,
+      });
+  }
+}
+
+/** Exact paths, no glob. `list` lets a template check that a variable exists, where reading a missing one would block. */
+export function secretReaderRules(namespace: string, job: JobName): NomadRules {
+  const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read", "list"] }] as const);
+  return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };
+}
