@@ -17,3 +17,14 @@ export const VOLUME_JOBS: readonly JobName[] = [...STATEFUL_JOBS, JOBS.backup];
 export function hostVolume(job: JobName): string {
   return job;
 }
+
+/**
+ * A file of this name in a volume permits its job to initialize it once. `gvfx deploy` writes it, and the job removes it.
+ * It is lost together with the disk, so a replaced or unmounted disk never has it.
+ */
+export const FIRST_BOOT_PERMIT = ".gvfx-first-boot";
+
+/** The Consul key which records that an environment's first boot was permitted. It outlives nodes and Terraform states. */
+export function firstBootKey(namespace: string): string {
+  return `${namespace}/first-boot`;
+}

@@ -1,0 +1,37 @@
+/** Shell that refuses an empty volume unless its first boot is permitted: an empty one usually means the wrong disk. */
+import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
+
+function refuse(program: string, volume: string): string {
+  return `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
+  echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
+  exit 78`;
+}
+
+/**
+ * For bash, as root. initdb writes PG_VERSION first, so the entrypoint would take an interrupted initdb for a database.
+ * It therefore runs in another folder, which is renamed when it is complete. The two appended lines are the image's defaults.
+ */
+export const POSTGRES_VOLUME_GUARD = `permit="$(dirname "$PGDATA")/${FIRST_BOOT_PERMIT}"
+if [ ! -s "$PGDATA/PG_VERSION" ] && [ -e "$permit" ]; then
+  staging="$PGDATA.first-boot"
+  rm -rf "$staging"
+  install -d -o postgres -m 0700 "$staging"
+  gosu postgres bash -c 'initdb --username=postgres --auth=trust --pwfile=<(printf "%s\\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
+  echo "host all all all scram-sha-256" >>"$staging/pg_hba.conf"
+  echo "listen_addresses = '*'" >>"$staging/postgresql.conf"
+  sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
+  mv -T "$staging" "$PGDATA"
+fi
+rm -f "$permit"
+if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
+  ${refuse("postgres", "$PGDATA")}
+fi`;
+
+/** For sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted format. */
+export const OBJECTSTORE_VOLUME_GUARD = `if [ -e /data/${FIRST_BOOT_PERMIT} ]; then
+  mkdir -p /data/.minio.sys
+  rm /data/${FIRST_BOOT_PERMIT}
+fi
+if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
+  ${refuse("minio", "/data")}
+fi`;
