@@ -58,12 +58,20 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
   refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
+    // Older releases of OpenSSH lack some of these options. This replaces the operator's own list, so it names all.
+    IgnoreUnknown: "*",
     BatchMode: "yes",
+    // The operator's configuration may start tmux at login, or open tunnels only. Here the command must run.
+    RemoteCommand: "none",
+    SessionType: "default",
+    StdinNull: "no",
+    ForkAfterAuthentication: "no",
     ConnectTimeout: `${CONNECT_TIMEOUT.seconds}`,
     StrictHostKeyChecking: "yes",
     HostKeyAlias: target.name,
     UserKnownHostsFile: knownHosts,
     GlobalKnownHostsFile: "/dev/null",
+    KnownHostsCommand: "none",
     // A server has several keys; it must show the one that is pinned. RSA keys sign with SHA-2.
     HostKeyAlgorithms: type === "ssh-rsa" ? "rsa-sha2-512,rsa-sha2-256" : type,
     CheckHostIP: "no",
