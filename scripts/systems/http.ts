@@ -1,8 +1,10 @@
 /** One HTTP request with limits, for the typed clients beside this file. Follows no redirect: a token must not reach another server. */
 import http from "node:http";
 import https from "node:https";
+import { HttpsProxyAgent } from "https-proxy-agent";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
+import { findProxy } from "./proxy";
 
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -100,22 +102,28 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     responseTimeout = RESPONSE_TIMEOUT,
   } = options;
   const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT.milliseconds, keepAlive: false };
-  const agent = secure
-    ? new https.Agent({ ...limits, ca: options.ca, ...(options.serverName ? { servername: options.serverName } : {}) })
-    : new http.Agent(limits);
 
   return new Promise((resolve, reject) => {
     refuseExampleHost(host);
+    const proxy = findProxy(new URL(url));
+    // Until its tunnel is open a request has no socket, and destroying it does not close the one to the proxy.
+    const tunnel = new AbortController();
+    const agent = proxy
+      ? new HttpsProxyAgent(proxy, { ...limits, signal: tunnel.signal })
+      : new (secure ? https : http).Agent(limits);
     const sentAt = Date.now();
+    const route = proxy ? `${host} (through the proxy ${proxy.host})` : host;
     let connected = false;
     const send = (secure ? https : http).request(url, {
       method,
       agent,
       signal,
+      ca: options.ca,
+      ...(options.serverName ? { servername: options.serverName } : {}),
       headers: { ...headers, ...(body === undefined ? {} : { "content-length": Buffer.byteLength(body) }) },
     });
     const connectTimer = setTimeout(
-      () => send.destroy(new Unreachable("timeout", `${host} did not answer within ${connectTimeout}`)),
+      () => failed(new Unreachable("timeout", `${route} did not answer within ${connectTimeout}`)),
       connectTimeout.milliseconds,
     );
     const responseTimer = setTimeout(
@@ -131,16 +139,22 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     };
     const failed = (error: Error): void => {
       settle();
-      reject(error instanceof Unreachable ? error : toUnreachable(host, error, connected));
+      reject(error instanceof Unreachable ? error : toUnreachable(route, error, connected));
+      tunnel.abort();
+      send.destroy();
     };
 
+    // The agent would pass the proxy's refusal off as the server's response.
+    send.once("proxyConnect", ({ statusCode }: { readonly statusCode: number }) => {
+      if (statusCode !== 200) failed(new Unreachable("refused", `${route}: the proxy answered ${statusCode}`));
+    });
     send.once("socket", (socket) =>
       socket.once(secure ? "secureConnect" : "connect", () => {
         connected = true;
         clearTimeout(connectTimer);
       }),
     );
-    send.once("error", failed);
+    send.on("error", failed);
     send.once("response", (response) => {
       clearTimeout(connectTimer);
       const arrivedAt = Date.now();

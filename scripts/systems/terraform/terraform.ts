@@ -13,6 +13,7 @@ import { reportRunWaits } from "./run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { Interrupted } from "../../command/errors";
 import { gvfxFor } from "../../command/invocation";
+import { proxyExceptions } from "../proxy";
 import { run, type RunResult, type RunOptions } from "../run";
 import { readSynthesized } from "./manifest";
 import { explainApplyError } from "./nomad";
@@ -202,7 +203,7 @@ export class Terraform {
       ...others,
       onLine: lines,
       cwd: this.folder(stack),
-      env: stackVariables(this.env, stack),
+      env: { ...proxyExceptions(), ...stackVariables(this.env, stack) },
       ...(logAs ? { log: join(logs, `${stack}-${logAs}.log`) } : {}),
     });
   }
