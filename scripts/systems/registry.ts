@@ -1,21 +1,30 @@
 /** An image registry (OCI distribution API): does it answer, may these credentials pull, and what does it have? */
 import { createHash } from "node:crypto";
+import { rootCertificates } from "node:tls";
 import { z } from "zod";
 import {
   json,
   request,
   requireJson,
+  requireOk,
   UnexpectedResponse,
   Unreachable,
   type HttpResponse,
   type RequestOptions,
   type TransportOptions,
 } from "./http";
+import { isPrivateUrl } from "./proxy";
 
 export interface RegistryCredentials {
   readonly username: string;
   readonly password: string;
 }
+
+/** Docker's marker for a password that is an OAuth refresh token. */
+export const IDENTITY_TOKEN_USER = "<token>";
+
+/** Looks credentials up once a registry asks for them: a credential helper may prompt. */
+export type StoredLogin = () => Promise<RegistryCredentials | undefined>;
 
 export interface RegistryState {
   readonly scheme: "https" | "http";
@@ -50,8 +59,9 @@ const manifestSchema = z.union([
   z.object({ config: z.object({ digest: z.string() }) }),
 ]);
 
-/** A blob is served by a CDN or an object store, one or two redirects away. */
-const MAX_REDIRECTS = 5;
+/** A mirror, a CDN or an object store is one or two redirects away, and each may ask for a token. */
+const MAX_REQUESTS = 10;
+const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 
 export const registryCurlHint = (host: string): string => `curl -i https://${host}/v2/`;
 
@@ -73,6 +83,7 @@ async function isServed(url: string, options: RequestOptions): Promise<boolean> 
 
 export class RegistryClient {
   private probed: Promise<RegistryState> | undefined;
+  private stored: Promise<RegistryCredentials | undefined> | undefined;
 
   private readonly host: string;
 
@@ -80,7 +91,7 @@ export class RegistryClient {
   constructor(
     host: string,
     private readonly transport: TransportOptions = {},
-    private readonly credentials?: RegistryCredentials,
+    private readonly credentials?: RegistryCredentials | StoredLogin,
   ) {
     this.host = registryName(host) === DOCKER_HUB ? "registry-1.docker.io" : host;
   }
@@ -95,10 +106,8 @@ export class RegistryClient {
   async pull(repository: string): Promise<PullVerdict> {
     const { scheme } = await this.state();
     // Listing tags is within the right to pull, and needs no image to exist.
-    const url = `${scheme}://${this.host}/v2/${repository}/tags/list?n=1`;
-    const first = await request(url, this.transport);
-    const response = first.status === 401 ? await this.authenticate(url, first, scheme, repository) : first;
-    if (response === undefined || response.status === 401 || response.status === 403) return "refused";
+    const response = await this.follow(`${scheme}://${this.host}/v2/${repository}/tags/list?n=1`, repository);
+    if (response.status === 401 || response.status === 403) return "refused";
     if (response.status === 404) return "no-such-repository";
     if (response.status === 200) return "granted";
     throw new UnexpectedResponse(response.status, `${this.host}/${repository}`);
@@ -139,18 +148,56 @@ export class RegistryClient {
   /** A manifest or a blob; undefined when there is none. */
   private async get(repository: string, path: string): Promise<HttpResponse | undefined> {
     const { scheme } = await this.state();
-    const headers = { accept: MANIFESTS };
-    let url = `${scheme}://${this.host}/v2/${repository}/${path}`;
-    const first = await request(url, { ...this.transport, headers });
-    let response = first.status === 401 ? await this.authenticate(url, first, scheme, repository, headers) : first;
-    for (let hops = 0; hops < MAX_REDIRECTS && response?.headers.location && response.status !== 200; hops++) {
-      url = new URL(response.headers.location, url).href;
-      // The location is signed, and may be another host: credentials stay with the registry.
-      response = await request(url, { ...this.transport, headers });
+    const url = `${scheme}://${this.host}/v2/${repository}/${path}`;
+    const response = await this.follow(url, repository, { accept: MANIFESTS });
+    if (response.status === 404) return undefined;
+    return requireOk(response, `${this.host}/${repository}`);
+  }
+
+  /**
+   * Follows redirects and answers challenges. An authorization stays with the origin that asked for it.
+   * @param repository what to authorize for; without it a challenge is the result
+   */
+  private async follow(
+    address: string,
+    repository?: string,
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<HttpResponse> {
+    const start = new URL(address);
+    const authorizations = new Map<string, string>();
+    let url = start;
+    for (let count = 1; ; count++) {
+      const authorization = authorizations.get(url.origin);
+      const isOwn = url.origin === start.origin;
+      const response = await request(url.href, {
+        ...this.transportFor(url),
+        headers: { ...headers, ...(authorization ? { authorization } : {}) },
+      });
+      const { status, headers: received } = response;
+      if (count === MAX_REQUESTS) return response;
+      if (REDIRECTS.includes(status) && received.location) {
+        url = new URL(received.location, url);
+        if (start.protocol === "https:" && url.protocol !== "https:")
+          throw new UnexpectedResponse(status, `${this.host} (it redirects to ${url.host} without TLS)`);
+      } else if (status === 401 && repository !== undefined && !authorization) {
+        const granted = await this.authorize(url, response, repository, isOwn ? await this.loginFor(url) : undefined);
+        if (!granted) return response;
+        authorizations.set(url.origin, granted);
+      } else return response;
     }
-    if (response?.status === 404) return undefined;
-    if (response?.status !== 200) throw new UnexpectedResponse(response?.status ?? 401, `${this.host}/${repository}`);
-    return response;
+  }
+
+  /** A private CA replaces the system's, which a CDN or a token service on another host may need. */
+  private transportFor({ hostname }: URL): TransportOptions {
+    const { ca } = this.transport;
+    const isOwn = hostname === new URL(`https://${this.host}`).hostname;
+    return isOwn || !ca ? this.transport : { ...this.transport, ca: [ca, ...rootCertificates].join("\n") };
+  }
+
+  /** Like Docker, sends no stored login in plain text across a public network. */
+  private async loginFor(url: URL): Promise<RegistryCredentials | undefined> {
+    if (typeof this.credentials !== "function") return this.credentials;
+    return url.protocol === "https:" || isPrivateUrl(url) ? (this.stored ??= this.credentials()) : undefined;
   }
 
   private async probe(): Promise<RegistryState> {
@@ -163,45 +210,43 @@ export class RegistryClient {
   }
 
   private async probeBy(scheme: "https" | "http"): Promise<RegistryState> {
-    const { status } = await request(`${scheme}://${this.host}/v2/`, this.transport);
+    const { status } = await this.follow(`${scheme}://${this.host}/v2/`);
     if (status !== 200 && status !== 401) throw new UnexpectedResponse(status, `${this.host}/v2/`);
     return { scheme, open: status === 200 };
   }
 
-  /** Answers the registry's challenge; undefined when the credentials are not accepted. */
-  private async authenticate(
-    url: string,
+  /** The Authorization header that answers a challenge; undefined when the login is missing or refused. */
+  private async authorize(
+    url: URL,
     challenged: HttpResponse,
-    scheme: string,
     repository: string,
-    headers: Readonly<Record<string, string>> = {},
-  ): Promise<HttpResponse | undefined> {
+    login: RegistryCredentials | undefined,
+  ): Promise<string | undefined> {
     const challenges = parseChallenges(challenged.headers["www-authenticate"] ?? "");
-    const basic: Record<string, string> = this.credentials
-      ? {
-          authorization: `Basic ${Buffer.from(`${this.credentials.username}:${this.credentials.password}`).toString("base64")}`,
-        }
-      : {};
-    const bearer = challenges.find(({ scheme: of, parameters }) => of === "bearer" && parameters.realm)?.parameters;
+    const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString("base64")}`;
+    const bearer = challenges.find(({ scheme, parameters }) => scheme === "bearer" && parameters.realm)?.parameters;
     if (bearer === undefined) {
-      if (challenges.some(({ scheme: of }) => of === "basic"))
-        return request(url, { ...this.transport, headers: { ...headers, ...basic } });
-      throw new UnexpectedResponse(401, `${this.host} (no challenge that is understood)`);
+      if (challenges.some(({ scheme }) => scheme === "basic")) return basic;
+      throw new UnexpectedResponse(401, `${url.host} (no challenge that is understood)`);
     }
 
     const realm = new URL(bearer.realm);
     // The server names the realm: a password must not take a weaker way than to the registry itself.
-    if (scheme === "https" && realm.protocol !== "https:")
-      throw new UnexpectedResponse(401, `${this.host} (its token service ${realm.host} is not reached by TLS)`);
-    if (bearer.service) realm.searchParams.set("service", bearer.service);
-    realm.searchParams.set("scope", `repository:${repository}:pull`);
-    const tokenResponse = await request(realm.href, { ...this.transport, headers: basic });
-    if (tokenResponse.status === 401 || tokenResponse.status === 403) return undefined;
-    const { token, access_token: accessToken } = tokenSchema.parse(requireJson(tokenResponse, realm.host));
-    return request(url, {
-      ...this.transport,
-      headers: { ...headers, authorization: `Bearer ${token ?? accessToken ?? ""}` },
-    });
+    if (url.protocol === "https:" && realm.protocol !== "https:")
+      throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} is not reached by TLS)`);
+    // A mirror may keep the repository under another name, which its challenge then has.
+    const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
+    const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };
+    let options: RequestOptions = { headers: basic ? { authorization: basic } : {} };
+    if (login?.username === IDENTITY_TOKEN_USER) {
+      const form = { ...wanted, grant_type: "refresh_token", refresh_token: login.password, client_id: "gvfx" };
+      const headers = { "content-type": "application/x-www-form-urlencoded" };
+      options = { method: "POST", headers, body: new URLSearchParams(form).toString() };
+    } else for (const [name, value] of Object.entries(wanted)) realm.searchParams.set(name, value);
+    const response = await request(realm.href, { ...this.transportFor(realm), ...options });
+    if (response.status === 401 || response.status === 403) return undefined;
+    const { token, access_token: accessToken } = tokenSchema.parse(requireJson(response, realm.host));
+    return `Bearer ${token ?? accessToken ?? ""}`;
   }
 }
 

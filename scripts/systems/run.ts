@@ -79,7 +79,8 @@ export async function run(program: string, args: readonly string[], options: Run
       if (options.onLine) for (const line of text.split("\n")) if (line.trim()) options.onLine(line.trim());
     });
   }
-  if (options.input !== undefined) child.stdin!.end(options.input);
+  // A program may exit without reading; its status says what happened.
+  if (options.input !== undefined) child.stdin!.on("error", () => undefined).end(options.input);
   const status = await new Promise<number | string>((done, failed) => {
     child.once("error", (error: Error & { code?: string }) =>
       failed(

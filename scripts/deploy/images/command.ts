@@ -12,7 +12,8 @@ import { resolveSourceFile } from "../../command/invocation";
 import { formatTable } from "../../command/format";
 import { Engine } from "../../systems/docker";
 import type { Connection } from "../../systems/connection";
-import { RegistryClient, registryName } from "../../systems/registry";
+import type { RegistryClient } from "../../systems/registry";
+import { openRegistry } from "../../systems/registry-access";
 import { run as runProgram } from "../../systems/run";
 import { lockFileOf, updateLock } from "../../systems/image-lock";
 import { requirePlatform } from "./platform";
@@ -33,7 +34,7 @@ const APP_ROLES = Object.keys(APP) as AppRole[];
 export interface ImagesDependencies extends CommandIo {
   /** @default this machine's */
   readonly engine?: PushOptions["engine"];
-  /** @default by TLS, with the operator's credentials for the environment's own registry */
+  /** @default with the operator's credentials for that registry */
   readonly registry?: (connection: Connection, host: string) => ReturnType<PushOptions["registry"]>;
   /** @default images/build.mjs */
   readonly build?: (args: readonly string[], say: (line: string) => void) => Promise<unknown>;
@@ -135,7 +136,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
       "after",
       "\nA tag in the registry is never moved to another image. " +
         "A push that breaks is tried again.\n" +
-        "The engine logs in by `docker login`; gvfx asks the registry with REGISTRY_USERNAME, REGISTRY_PASSWORD, REGISTRY_CACERT.\n" +
+        "Uses the credentials of `docker login`. For gvfx's own requests, REGISTRY_USERNAME, REGISTRY_PASSWORD and REGISTRY_CACERT override them.\n" +
         "Nothing is pinned unless all images are pushed.",
     )
     .action(
@@ -239,9 +240,6 @@ function wantedOf(text: string): { readonly role: ImageRole; readonly tag: strin
   return { role: role as ImageRole, tag };
 }
 
-/** A password goes to the registry that it is for, and to no other. */
-function operatorRegistry({ env, credentials }: Connection, host: string): RegistryClient {
-  if (host !== registryName(env.images.registry.host)) return new RegistryClient(host);
-  const { registry, registryCa: ca } = credentials();
-  return new RegistryClient(host, ca === undefined ? {} : { ca }, registry);
+export function operatorRegistry({ env, credentials, variables }: Connection, host: string): RegistryClient {
+  return openRegistry(env, credentials(), variables, host);
 }

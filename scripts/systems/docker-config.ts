@@ -1,0 +1,91 @@
+/** The credentials that `docker login` stored on this machine, in its config file or in a credential helper. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { ProblemError } from "../../contracts/problem";
+import { decoded } from "../../contracts/text-file";
+import { Duration } from "../../contracts/units";
+import type { Variables } from "../command/io";
+import { DOCKER_HUB, IDENTITY_TOKEN_USER, registryName, type RegistryCredentials } from "./registry";
+import { run } from "./run";
+
+/** Docker stores Docker Hub's login under this key, and asks helpers for it. */
+const HUB_KEY = "https://index.docker.io/v1/";
+/** Long enough to unlock a keychain. */
+const HELPER_TIMEOUT = Duration.minutes(1);
+
+const text = z.string().optional();
+const configSchema = z.object({
+  auths: z.record(z.string(), z.object({ auth: text, username: text, password: text, identitytoken: text })).nullish(),
+  credsStore: text,
+  credHelpers: z.record(z.string(), z.string()).nullish(),
+});
+const helperSchema = z.object({ Username: z.string(), Secret: z.string() });
+
+/** The registry that a key of `auths` or `credHelpers` names. A key may be a URL. */
+export function registryOfKey(key: string): string {
+  return registryName(key.replace(/^https?:\/\//, "").split("/")[0]);
+}
+
+/**
+ * @returns undefined when the operator is not logged in to the registry
+ * @throws ProblemError when the config file or its helper is broken
+ */
+export async function readDockerLogin(host: string, variables: Variables): Promise<RegistryCredentials | undefined> {
+  const folder = variables.DOCKER_CONFIG || (variables.HOME && join(variables.HOME, ".docker"));
+  if (!folder || !existsSync(join(folder, "config.json"))) return undefined;
+  const file = join(folder, "config.json");
+  const registry = registryName(host);
+  const config = parseJson(configSchema, decoded(readFileSync(file)).trim() || "{}");
+  if (!config)
+    throw new ProblemError(
+      "invalid-docker-config",
+      { file },
+      `${file} is not a Docker config file, so the login to ${registry} cannot be read.\n` +
+        `Fix: repair or move the file, then: docker login ${registry}`,
+    );
+  const entryIn = <T>(entries: Readonly<Record<string, T>> | null | undefined): T | undefined =>
+    entries?.[registry] ?? Object.entries(entries ?? {}).find(([key]) => registryOfKey(key) === registry)?.[1];
+
+  const helper = entryIn(config.credHelpers) ?? config.credsStore;
+  if (helper) return askHelper(`docker-credential-${helper}`, registry, variables);
+  const { auth, username, password, identitytoken } = entryIn(config.auths) ?? {};
+  if (identitytoken) return { username: IDENTITY_TOKEN_USER, password: identitytoken };
+  const [, user = username, secret = password] =
+    /^([^:]*):(.*)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];
+  return user && secret ? { username: user, password: secret } : undefined;
+}
+
+async function askHelper(
+  helper: string,
+  registry: string,
+  variables: Variables,
+): Promise<RegistryCredentials | undefined> {
+  const output = await run(helper, ["get"], {
+    input: registry === DOCKER_HUB ? HUB_KEY : registry,
+    env: variables,
+    accept: [0, 1],
+    signal: AbortSignal.timeout(HELPER_TIMEOUT.milliseconds),
+  }).then(
+    (result) => result.output,
+    () => "",
+  );
+  if (output.includes("credentials not found")) return undefined;
+  const answer = parseJson(helperSchema, output);
+  if (answer) return answer.Secret ? { username: answer.Username, password: answer.Secret } : undefined;
+  // Its output is not shown: it may hold the password.
+  throw new ProblemError(
+    "credential-helper-failed",
+    { helper, registry },
+    `${helper}, which Docker's config file names, is not on PATH or failed, so the login to ${registry} cannot be read.\n` +
+      `Fix: docker login ${registry}`,
+  );
+}
+
+function parseJson<T>(schema: z.ZodType<T>, source: string): T | undefined {
+  try {
+    return schema.parse(JSON.parse(source));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,19 @@
+/** Opens a registry with the operator's credentials for it. */
+import type { Environment } from "../../environments/schema";
+import type { Variables } from "../command/io";
+import type { Credentials } from "./credentials";
+import { readDockerLogin } from "./docker-config";
+import type { TransportOptions } from "./http";
+import { RegistryClient, registryName } from "./registry";
+
+/** The REGISTRY_ variables apply to the environment's own registry alone, and override `docker login` there. */
+export function openRegistry(
+  env: Pick<Environment, "images">,
+  credentials: Pick<Credentials, "registry" | "registryCa">,
+  variables: Variables,
+  host: string,
+  transport: TransportOptions = {},
+): RegistryClient {
+  const { registry, registryCa: ca } = registryName(host) === registryName(env.images.registry.host) ? credentials : {};
+  return new RegistryClient(host, { ca, ...transport }, registry ?? (() => readDockerLogin(host, variables)));
+}
