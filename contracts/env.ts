@@ -21,7 +21,7 @@ export interface EnvEntry {
   readonly required: boolean;
   /** What the app uses when the key is absent; null when it has no default. */
   readonly default: string | null;
-  /** Rendered from Vault only. */
+  /** Rendered from the secret store only. */
   readonly secret: boolean;
 }
 
@@ -36,7 +36,7 @@ const ENUM_VALUES: Readonly<Record<string, readonly string[]>> = {
 export type EnvSource =
   /** Literal text in the job specification; never for a secret. */
   | { readonly from: "value"; readonly value: string }
-  /** Read from Vault by the task itself, through its workload identity. */
+  /** Read from the secret store by the task itself, through its workload identity. */
   | { readonly from: "secret" }
   /** Read from a Nomad variable by the task's template. */
   | { readonly from: "variable"; readonly path: string; readonly value: string };

@@ -1,6 +1,6 @@
 /**
- * The secrets catalog: where each secret lives in Vault, who may read it, and
- * where it comes from. One Vault path has one set of readers, so a path is
+ * The secrets catalog: where each secret lives in the secret store, who may read it, and
+ * where it comes from. One path has one set of readers, so a path is
  * what a policy grants.
  */
 import { ENV_CONTRACT } from "./env";
@@ -9,9 +9,9 @@ import { APP_SERVICE_JOB, JOB_KEYS, JOBS, type AppService, type JobName } from "
 export interface Secret {
   /** Field of the KV entry; for the app's secrets it is the environment key. */
   readonly field: string;
-  /** Path below the KV v2 mount, for example "app/trading". */
+  /** Path below Vault's KV v2 mount, or below `secrets/` in Nomad Variables, for example "app/trading". */
   readonly path: string;
-  /** Jobs whose Vault policy grants the path. Empty: only an operator reads it. */
+  /** Jobs whose policy grants the path. Empty: only an operator reads it. */
   readonly readers: readonly JobName[];
   /** A program makes it (`generated`), or makes it from other secrets (`derived`), or a person with an account elsewhere gets it (`operator`). */
   readonly origin: "generated" | "operator" | "derived";
@@ -61,7 +61,7 @@ function appSecrets(): Secret[] {
 
 /** Field beside BACKUP_KEY with the earlier keys, one a line, the newest first. They open a repository whose key no run has changed yet. */
 export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
-/** How many earlier keys are kept: that many rotations may pass while S3 is out of reach. Vault's own history has the rest. */
+/** How many earlier keys are kept: that many rotations may pass while S3 is out of reach. */
 export const BACKUP_KEYS_KEPT = 5;
 
 /** Which of them an environment needs depends on its `alerts` section. */
@@ -244,7 +244,7 @@ export function secretsFor(job: JobName): Secret[] {
   return SECRETS.filter((secret) => secret.readers.includes(job));
 }
 
-/** Vault paths (below the mount) that a job may read, each once, sorted. */
+/** Paths that a job may read, each once, sorted. */
 export function secretPathsFor(job: JobName): string[] {
   return [...new Set(secretsFor(job).map((secret) => secret.path))].sort();
 }
@@ -256,14 +256,14 @@ export function jobsWithSecrets(): JobName[] {
 
 /**
  * The secret behind a field, for a job that may read it.
- * @throws Error when the catalog does not grant it: the task's Vault policy would refuse.
+ * @throws Error when the catalog does not grant it: the task's policy would refuse.
  */
 export function secretFor(job: JobName, field: string): Secret {
   const secret = SECRETS.find((s) => s.field === field);
   if (!secret) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
   if (!secret.readers.includes(job))
     throw new Error(
-      `${job} may not read ${field}: its Vault policy does not grant ${secret.path}; add the job to the secret's readers in contracts/secrets.ts`,
+      `${job} may not read ${field}: its policy does not grant ${secret.path}; add the job to the secret's readers in contracts/secrets.ts`,
     );
   return secret;
 }

@@ -70,6 +70,7 @@ export function lease(to: {
 const env = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: true });
 const script = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: false });
 const fromVault = (text: string): string => `{{ with secret "gvfx/data/app/api-token" }}\n${text}\n{{ end }}\n`;
+const fromVariable = (text: string): string => `{{ with nomadVar "secrets/app/api-token" }}\n${text}\n{{ end }}\n`;
 
 export const DEFECTS: readonly (readonly [rule: string, defect: string, key: JobKey, edits: Edits])[] = [
   ["known-fields", "a field of the job that Nomad does not know", "api", { Contraints: [] }],
@@ -290,6 +291,13 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     env('{{ $path := "gvfx/tuning/worker" }}{{ with nomadVar $path }}A={{ .A }}{{ end }}'),
   ],
   ["own-variables", "a list of variables", "worker", env('{{ range nomadVarList "gvfx/tuning" }}{{ .Path }}{{ end }}')],
+  ["own-variables", "another job's secrets", "frontend", script('{{ with nomadVar "secrets/app/trading" }}{{ end }}')],
+  [
+    "own-variables",
+    "a check for another job's secrets",
+    "api",
+    script('{{ if nomadVarExists "secrets/ops/alert" }}{{ end }}'),
+  ],
   [
     "tailnet-ports",
     "a port on the default network",
@@ -347,6 +355,36 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     "a secret from a Nomad variable",
     "api",
     env('{{ with nomadVar "gvfx/tuning/api" }}\nAPI_TOKEN={{ .API_TOKEN.Value | toJSON }}\n{{ end }}'),
+  ],
+  [
+    "secrets-from-vault",
+    "a secret as plain text inside its variable's block",
+    "api",
+    env(fromVariable("API_TOKEN=plain")),
+  ],
+  [
+    "secrets-from-vault",
+    "a secret for the case that its variable is absent",
+    "api",
+    env(fromVariable("{{ else }}\nAPI_TOKEN={{ .API_TOKEN.Value | toJSON }}")),
+  ],
+  [
+    "secrets-from-vault",
+    "a secret in Vault's syntax inside a variable's block",
+    "api",
+    env(fromVariable("API_TOKEN={{ .Data.data.API_TOKEN | toJSON }}")),
+  ],
+  [
+    "secrets-from-vault",
+    "the Nomad token in the environment",
+    "api",
+    { [`${TASK}.Identity`]: { Name: "default", Env: true } },
+  ],
+  [
+    "secrets-from-vault",
+    "the Nomad token as a file",
+    "postgres",
+    { [`${TASK}.Identity`]: { Name: "default", File: true } },
   ],
   ["secrets-from-vault", "a secret in a script", "api", script("#!/bin/sh\nexport API_TOKEN=plain\n")],
   ["secrets-from-vault", "a secret in a configuration file", "api", script('{ "API_TOKEN": "plain" }\n')],

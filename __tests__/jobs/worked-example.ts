@@ -2,6 +2,7 @@
 import { IMAGE_ROLES, type ImageLock } from "../../contracts/images";
 import { production, staging as stagingInput } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
+import { colocated } from "../environments/colocated";
 
 export const environment = parseEnvironment("production", production);
 export const staging = parseEnvironment("staging", stagingInput);
@@ -10,6 +11,13 @@ export const staging = parseEnvironment("staging", stagingInput);
 export const everything = parseEnvironment("production", {
   ...production,
   legacy: { ...production.legacy, retired: true },
+  binance: { backfillEvery: "5m" },
+});
+
+/** The same jobs, with their secrets in Nomad Variables. */
+export const withoutVault = parseEnvironment("production", {
+  ...colocated,
+  legacy: { ...colocated.legacy, retired: true },
   binance: { backfillEvery: "5m" },
 });
 

@@ -158,7 +158,7 @@ function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
 export function secretsInSynthesized(stackId: string, text: string): string[] {
   return detectSecrets(text).map(
     (what) =>
-      `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would be committed to plans and logs; read it from Vault at run time`,
+      `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would be committed to plans and logs; read it from the secret store at run time`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** A job holds no secret, only where to read it. */
 import { ENV_CONTRACT, FORBIDDEN_KEYS } from "../../contracts/env";
-import { SECRETS } from "../../contracts/secrets";
+import { jobsWithSecrets, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadTask } from "./rule";
 import { plainlyAssigned } from "./templates";
@@ -55,11 +55,18 @@ function metaOf(part: object): unknown {
 const shown = (what: string, keys: readonly string[]): string[] =>
   [...new Set(keys)].map(
     (key) =>
-      `has the secret ${key} in its ${what}: anybody who may read the job reads it; source it from Vault by a template`,
+      `has the secret ${key} in its ${what}: anybody who may read the job reads it; read it from the secret store by a template`,
   );
 
 /** The only task that calls Vault itself: it takes Vault's snapshot, where the environment permits that. */
 const CALLS_VAULT = { job: JOBS.backup, task: "collect" } as const;
+
+/** The tasks that call Nomad's API. Without Vault, their identity also reads their job's secrets. */
+const CALLS_NOMAD: ReadonlySet<string> = new Set([
+  `${JOBS.guardian}/guardian`,
+  `${JOBS.backup}/collect`,
+  `${JOBS.backup}/report`,
+]);
 
 function taskViolations(job: string | undefined, task: ReadTask): (string | false)[] {
   const callsVault = job === CALLS_VAULT.job && task.Name === CALLS_VAULT.task;
@@ -69,7 +76,7 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
     ...shown("meta", inMap(metaOf(task))),
     ...(task.Templates ?? []).flatMap((template) =>
       shown(
-        `template ${template.DestPath}, not as {{ .Data.data.… }} inside {{ with secret … }}`,
+        `template ${template.DestPath}, not as a field inside {{ with secret … }} or {{ with nomadVar "secrets/…" }}`,
         plainlyAssigned(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
       ),
     ),
@@ -81,14 +88,19 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
     task.Vault !== undefined &&
       task.Vault.DisableFile !== true &&
       "gets its Vault token as a file (Vault.DisableFile is not true): every process of the task could read with it what only its templates should; set DisableFile to true",
+    (task.Identity?.Env === true || task.Identity?.File === true) &&
+      jobsWithSecrets().some((reader) => reader === job) &&
+      !CALLS_NOMAD.has(`${job}/${task.Name}`) &&
+      "gets its Nomad token (Identity.Env or Identity.File): every process of the task could read all of its job's secret variables with it; remove callsNomad",
   ];
 }
 
 export const secretsFromVault: JobRule = {
   id: "secrets-from-vault",
   rule:
-    "Secrets, the app's and the platform's, are rendered from Vault inside `with secret`, " +
+    "Secrets, the app's and the platform's, are rendered inside `with secret` (Vault) or `with nomadVar \"secrets/…\"`, " +
     "and stand nowhere else in a job; no task but the one that takes Vault's snapshot gets the Vault token itself; " +
+    "of the jobs with secrets, only the guardian and the backup get their Nomad token; " +
     "`NEXT_PUBLIC_API_TOKEN` is forbidden",
   defects: [
     "a secret as plain environment",
@@ -101,6 +113,11 @@ export const secretsFromVault: JobRule = {
     "a constant in the form of an expression",
     "a secret for the case that Vault has none",
     "a secret from a Nomad variable",
+    "a secret as plain text inside its variable's block",
+    "a secret for the case that its variable is absent",
+    "a secret in Vault's syntax inside a variable's block",
+    "the Nomad token in the environment",
+    "the Nomad token as a file",
     "a secret in a script",
     "a secret in a configuration file",
     "a secret in the arguments",
@@ -129,7 +146,7 @@ export const secretsFromVault: JobRule = {
         .filter((key) => named.has(key))
         .map((key) => `names ${key}, which is forbidden: ${FORBIDDEN_KEYS[key]}; remove it`),
       ...detectSecrets(text).map(
-        (what) => `contains what looks like ${what}; put it into Vault and read it by a template`,
+        (what) => `contains what looks like ${what}; put it into the secret store and read it by a template`,
       ),
       ...shown("meta", inMap(job.Meta)),
       ...groups(job, (group) => [

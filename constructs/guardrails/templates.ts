@@ -1,13 +1,35 @@
 /** Reads templates as far as the rules need: which blocks enclose a place, and what is assigned there. */
+import { secretVariable } from "../../contracts/secrets";
 
 const ACTION = /\{\{-?\s*([\s\S]*?)\s*-?\}\}/g;
-/** Exactly a field of the secret that the block has read, with functions that take no argument: no constant to fall back on. */
-const FIELD = String.raw`\{\{-?\s*(?:\.Data\.data\.\w+|index \.Data\.data "\w+")(?: \| \w+)*\s*-?\}\}`;
-const A_FIELD = new RegExp(FIELD);
-const ONLY_A_FIELD = new RegExp(`^(["']?)${FIELD}\\1\\s*(?:\\{\\{-?\\s*end\\s*-?\\}\\}\\s*)?$`);
 
-/** Parts of a template that are inside a `with secret` block, as pairs of offsets. */
-function insideSecrets(template: string): (readonly [from: number, to: number])[] {
+interface StoreSyntax {
+  /** The action that opens a block in which a secret's fields are readable. */
+  readonly opens: RegExp;
+  /** Matches a text that contains a field of that secret. */
+  readonly hasField: RegExp;
+  /** Matches a text that is that field and nothing else. */
+  readonly isField: RegExp;
+}
+
+/** A field counts only with functions that take no argument: no constant to fall back on. */
+function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
+  const field = String.raw`\{\{-?\s*(?:${value.source})(?: \| \w+)*\s*-?\}\}`;
+  return {
+    opens,
+    hasField: new RegExp(field),
+    isField: new RegExp(`^(["']?)${field}\\1\\s*(?:\\{\\{-?\\s*end\\s*-?\\}\\}\\s*)?$`),
+  };
+}
+
+const STORES: readonly StoreSyntax[] = [
+  storeSyntax(/^with secret "[^"]+"$/, /\.Data\.data\.\w+|index \.Data\.data "\w+"/),
+  // Terraform writes every other variable, so its values are in the state.
+  storeSyntax(new RegExp(`^with nomadVar "${secretVariable('[^"]+')}"$`), /\.\w+\.Value|\(index \. "\w+"\)\.Value/),
+];
+
+/** Parts of a template that are inside a block that reads a secret, as pairs of offsets. */
+function insideSecrets(template: string, opens: RegExp): (readonly [from: number, to: number])[] {
   const open: { readonly at: number; secret: boolean }[] = [];
   const found: (readonly [number, number])[] = [];
   const close = (block: (typeof open)[number] | undefined, at: number): void => {
@@ -16,7 +38,7 @@ function insideSecrets(template: string): (readonly [from: number, to: number])[
   for (const match of template.matchAll(ACTION)) {
     const [whole, action] = match;
     if (/^(if|range|with|define|block)\b/.test(action))
-      open.push({ at: match.index + whole.length, secret: /^with secret "[^"]+"$/.test(action) });
+      open.push({ at: match.index + whole.length, secret: opens.test(action) });
     else if (/^else\b/.test(action)) {
       // What follows is rendered when the secret is absent.
       const block = open.at(-1);
@@ -28,12 +50,12 @@ function insideSecrets(template: string): (readonly [from: number, to: number])[
 }
 
 /**
- * Keys that a template gives a value which it has not read from Vault.
+ * Keys that a template gives a value which it has not read from a secret store.
  * @param keys what is secret
  * @param asEnv every line is an environment variable; otherwise it is a script or a configuration, in which a variable of the shell or of the program may be passed on
  */
 export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
-  const inside = insideSecrets(template);
+  const stores = STORES.map((store) => ({ ...store, inside: insideSecrets(template, store.opens) }));
   return [...template.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})(["']?)([ \t]*)([:=])[ \t]*([^\n]*)/g)].flatMap(
     (match) => {
       const [, key, quote, space, sign, rest] = match;
@@ -42,10 +64,12 @@ export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asE
         !asEnv && (quote || space || sign === ":") ? /^["'`](?!["'`$])/.test(rest) : !/^["']?\$|^$/.test(rest);
       if (!asEnv && !literal) return [];
       if (asEnv && sign === ":") return [];
-      const fromVault =
-        inside.some(([from, to]) => match.index >= from && match.index < to) &&
-        (key.endsWith("_URL") ? A_FIELD : ONLY_A_FIELD).test(rest);
-      return fromVault ? [] : [key];
+      const fromStore = stores.some(
+        ({ inside, hasField, isField }) =>
+          inside.some(([from, to]) => match.index >= from && match.index < to) &&
+          (key.endsWith("_URL") ? hasField : isField).test(rest),
+      );
+      return fromStore ? [] : [key];
     },
   );
 }

@@ -1,5 +1,6 @@
 /** There is one worker, and no other job does what only the worker may do. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
+import { SECRETS, secretVariable } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, APP_SERVICES, JOBS } from "../../contracts/services";
 import { variablesFor } from "../../contracts/variables";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadGroup, type ReadJob, type ReadTask } from "./rule";
@@ -130,24 +131,30 @@ export const workerOnlyEnv: JobRule = {
 
 export const ownVariables: JobRule = {
   id: "own-variables",
-  rule: "A job's templates read the Nomad variables of its own service only, each by its full path",
+  rule: "A job's templates read the Nomad variables of its own service and its own secrets only, each by its full path",
   defects: [
     "the worker's tuning in the API",
     "the worker's tuning in a job that is no service of the app",
     "a variable of another namespace",
     "a path that is not written out",
     "a list of variables",
+    "another job's secrets",
+    "a check for another job's secrets",
   ],
   check: (job) => {
     const service = APP_SERVICES.find((name) => APP_SERVICE_JOB[name] === job.ID);
-    const own: readonly string[] = service ? variablesFor(service) : [];
+    const secrets = SECRETS.filter(({ readers }) => readers.some((reader) => reader === job.ID));
+    const own = [
+      ...(service ? variablesFor(service) : []),
+      ...new Set(secrets.map(({ path }) => secretVariable(path))),
+    ];
     return tasks(job, (task) =>
       (task.Templates ?? []).flatMap((template) =>
         variablesRead(template.EmbeddedTmpl ?? "")
           .filter((path) => path === undefined || !own.includes(path))
           .map(
             (path) =>
-              `template ${template.DestPath} reads ${path === undefined ? "variables without naming their path" : `variable ${path}`}: another service's tuning could start a second scheduler; read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
+              `template ${template.DestPath} reads ${path === undefined ? "variables without naming their path" : `variable ${path}`}: another service's tuning could start a second scheduler, and its secrets are denied to this job; read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
           ),
       ),
     );

@@ -1,6 +1,5 @@
 /** The app's replicated services: api, frontend, rl-service. */
 import { LONGEST_CALL } from "../../contracts/http";
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock, type ImageRole } from "../../contracts/images";
 import { secretPathsFor } from "../../contracts/secrets";
 import {
@@ -27,6 +26,7 @@ import {
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
+import { secretAccess } from "./secret-syntax";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
@@ -167,7 +167,7 @@ export function commandOf(command: readonly [string, ...string[]] | undefined): 
   return command ? { command: command[0], args: command.slice(1) } : {};
 }
 
-/** Environment, templates and Vault role of an app task. */
+/** Environment, templates and secret access of an app task. */
 export function appEnv(
   env: Environment,
   job: JobName,
@@ -179,8 +179,8 @@ export function appEnv(
     env: literalEnv(variables),
     templates: [
       ...(reads ? [variableEnvTemplate(variables)] : []),
-      ...(secrets.length ? [secretEnvTemplate(env.vault.kvMount, job, secrets)] : []),
+      ...(secrets.length ? [secretEnvTemplate(env, job, secrets)] : []),
     ],
-    ...(secretPathsFor(job).length ? { vaultRole: vaultRole(env.nomad.namespace, job) } : {}),
+    ...(secretPathsFor(job).length ? secretAccess(env, job) : {}),
   };
 }

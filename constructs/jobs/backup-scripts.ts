@@ -131,6 +131,11 @@ echo "database: $(du -sk "$folder" | cut -f 1) KiB of Postgres $server, verified
  */
 export const RESTIC_SCRIPT = `#!/bin/sh
 ${BEGIN("restic")}${FREE}local=$RESTIC_REPOSITORY
+# Nomad renders a rotated key into the file while a run is under way. The run keeps the key that it started with.
+run_key=$RESTIC_PASSWORD_FILE.$$
+trap 'rm -f "$run_key"' EXIT
+run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
+export RESTIC_PASSWORD_FILE="$run_key"
 deadline=$(($(date +%s) + STEP_SECONDS))
 # As by a person's Ctrl-C: restic then takes its lock away.
 limited() {
@@ -170,7 +175,7 @@ rekeyed() {
     (umask 077; printf '%s\\n' "$former" >"$KEY_BEFORE_FILE.one")
     export RESTIC_PASSWORD_FILE="$KEY_BEFORE_FILE.one"
     if opens; then
-      echo "restic: the repository is given the key that Vault has now"
+      echo "restic: the repository is given the current key"
       limited unlock && retried limited key passwd --new-password-file "$new"
       changed=$?
       export RESTIC_PASSWORD_FILE="$new"
@@ -181,8 +186,8 @@ rekeyed() {
   export RESTIC_PASSWORD_FILE="$new"
   rm -f "$KEY_BEFORE_FILE.one"
 }
-run "the repository on the backup volume cannot be given the key that Vault has now (ops/backup)" rekeyed
-run "the repository on the backup volume does not open with the key in Vault (ops/backup)" limited unlock
+run "the repository on the backup volume cannot be given the current key (ops/backup)" rekeyed
+run "the repository on the backup volume does not open with the current key (ops/backup)" limited unlock
 run "the repository on the backup volume does not say which it is" limited cat config >"$steps/config"
 sed -n 's/.*"id": *"\\([0-9a-f]*\\)".*/\\1/p' "$steps/config" >"$steps/repository"
 if [ -e "$BACKUP_MOUNT/accept-repository" ]; then : >"$steps/accepted"; fi
@@ -225,7 +230,7 @@ due=no
 [ ! -e "$damaged" ] || due=yes
 
 copy() {
-  [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] || { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not in Vault (ops/backup-access)" >&2; return 1; }
+  [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] || { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; return 1; }
   rekeyed >&2 || return 1
   # Cut alike in both, so what did not change is copied once.
   limited cat config >/dev/null 2>&1 || limited init --from-repo "$local" --from-password-file "$RESTIC_PASSWORD_FILE" --copy-chunker-params || return 1

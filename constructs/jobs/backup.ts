@@ -1,21 +1,14 @@
 /**
  * Backups, on the app node that does not hold the data: a periodic job that copies
  * the cluster of Postgres with its write-ahead log, then every object that a row of
- * it may name, then snapshots of Nomad, Consul and Vault; and puts all of it,
+ * it may name, then snapshots of Nomad, Consul and any Vault; and puts all of it,
  * encrypted, into a restic repository on its own volume, and from there to S3.
  *
  * The recovery point is the interval. The copy is physical: one moment of both
  * databases, roles included. docs/backup.md says what a run holds.
  */
 import { existsSync } from "node:fs";
-import {
-  BACKUP_MOUNT,
-  BACKUP_STATUS_VARIABLE,
-  CLUSTER_SNAPSHOTS,
-  LOCAL_REPOSITORY,
-  SNAPSHOT_TAG,
-} from "../../contracts/backup";
-import { vaultRole } from "../../contracts/identity";
+import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY, SNAPSHOT_TAG } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_FIELDS, BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
 import { CLUSTER_PORTS, CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
@@ -23,6 +16,7 @@ import { Duration, Size } from "../../contracts/units";
 import { hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import type { Environment } from "../../environments/schema";
+import type { Permission } from "../../runtime/backup/run.mjs";
 import { NODE_TAILNET_ADDRESS, notOnNode, notOnWitness } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
@@ -30,6 +24,7 @@ import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
 import { programText } from "./program";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 import { BACKUP_ROLE } from "./postgres";
+import { secretAccess, secretSyntax } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /** The first copy of everything over a home line. What hangs for longer is ended: no later run starts before this one is over. */
@@ -77,7 +72,7 @@ function step(env: Environment): Pick<TaskSpec, "killSignal" | "killTimeout" | "
     killTimeout: Duration.seconds(10),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.backup),
+    ...secretAccess(env, JOBS.backup),
   };
 }
 
@@ -92,10 +87,7 @@ function database(env: Environment, lock: ImageLock): TaskSpec {
       STEP_SECONDS: String(STEP_LIMIT.seconds),
       RESERVE_MIB,
     },
-    templates: [
-      secretEnvTemplate(env.vault.kvMount, JOBS.backup, ["BACKUP_DB_PASSWORD"]),
-      script("database", DATABASE_SCRIPT),
-    ],
+    templates: [secretEnvTemplate(env, JOBS.backup, ["BACKUP_DB_PASSWORD"]), script("database", DATABASE_SCRIPT)],
     resources: { cpuMhz: 200, memory: Size.mebibytes(256) },
     hook: "prestart",
   };
@@ -111,13 +103,13 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
     templates: [
       ...programFiles(env),
       ...(authority === undefined ? [] : [{ data: authority, destination: VAULT_AUTHORITY }]),
-      secretEnvTemplate(env.vault.kvMount, JOBS.backup, [
+      secretEnvTemplate(env, JOBS.backup, [
         "BACKUP_STORE_KEY_ID",
         "BACKUP_STORE_SECRET",
         ...(consul.permitted ? ["CONSUL_SNAPSHOT_TOKEN"] : []),
       ]),
     ],
-    ...(vault.permitted ? { callsVault: true } : {}),
+    ...(vault?.permitted ? { callsVault: true } : {}),
     // A page of keys and eight streams; what a restart finds done it does again.
     resources: { cpuMhz: 200, memory: Size.mebibytes(192), memoryMax: Size.mebibytes(512) },
     hook: "prestart",
@@ -127,7 +119,7 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
 function report(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...program(env, lock, "report"),
-    templates: [...programFiles(env), secretEnvTemplate(env.vault.kvMount, JOBS.backup, ALERT_FIELDS)],
+    templates: [...programFiles(env), secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS)],
     resources: { cpuMhz: 50, memory: Size.mebibytes(128) },
     hook: "poststop",
   };
@@ -150,10 +142,6 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
 function programFiles(env: Environment): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
-  const permission = (of: (typeof CLUSTER_SNAPSHOTS)[1 | 2]) => {
-    const said = clusterSnapshots[of];
-    return { permitted: said.permitted, ...(said.permitted ? {} : { reason: said.reason }) };
-  };
   const settings = {
     environment: env.name,
     namespace: env.nomad.namespace,
@@ -164,12 +152,14 @@ function programFiles(env: Environment): TemplateSpec[] {
     reserveBytes: Number(RESERVE_MIB) * 2 ** 20,
     dataNode: env.dataPlane.node,
     clusterSnapshots: {
-      consul: permission("consul"),
-      vault: {
-        ...permission("vault"),
-        address: env.vault.address,
-        ...(vaultAuthority(env) === undefined ? {} : { caFile: `/${VAULT_AUTHORITY}` }),
-      },
+      consul: permission(clusterSnapshots.consul),
+      ...(env.vault && {
+        vault: {
+          ...permission(clusterSnapshots.vault ?? { permitted: false, reason: "the setting is left out" }),
+          address: env.vault.address,
+          ...(vaultAuthority(env) === undefined ? {} : { caFile: `/${VAULT_AUTHORITY}` }),
+        },
+      }),
     },
     copies: s3 !== undefined,
     statusVariable: BACKUP_STATUS_VARIABLE,
@@ -181,10 +171,14 @@ function programFiles(env: Environment): TemplateSpec[] {
   ];
 }
 
+function permission(setting: Permission): Permission {
+  return setting.permitted ? { permitted: true } : { permitted: false, reason: setting.reason };
+}
+
 /** The certificate that Vault's address is checked with. Of a lab, the file that its first deploy writes: until then there is no Vault either. */
 function vaultAuthority(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;
-  if (!vault.permitted || !vault.authority) return undefined;
+  if (!vault?.permitted || !vault.authority) return undefined;
   if ("pem" in vault.authority) return vault.authority.pem;
   return existsSync(vault.authority.file) ? readText(vault.authority.file) : undefined;
 }
@@ -217,7 +211,7 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
       keyFile(env),
       keyBeforeFile(env),
       script("restic", RESTIC_SCRIPT),
-      secretEnvTemplate(env.vault.kvMount, JOBS.backup, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
+      secretEnvTemplate(env, JOBS.backup, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
     ],
     resources: { cpuMhz: 300, memory: Size.mebibytes(512), memoryMax: Size.gibibytes(1) },
     mount: { volume: "backups", destination: BACKUP_MOUNT },
@@ -245,8 +239,9 @@ function clean(env: Environment, lock: ImageLock): TaskSpec {
 /** The key as a file: restic's environment and arguments never hold it. */
 function keyFile(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.backup, "BACKUP_KEY");
+  const syntax = secretSyntax(env);
   return {
-    data: `{{ with secret "${env.vault.kvMount}/data/${path}" }}{{ .Data.data.${field} }}{{ end }}\n`,
+    data: `${syntax.block(path, `{{ ${syntax.required(field)} }}`)}\n`,
     destination: "secrets/backup-key",
     perms: "0600",
   };
@@ -255,8 +250,10 @@ function keyFile(env: Environment): TemplateSpec {
 /** The keys before that one, after rotations, each a line; else an empty line. */
 function keyBeforeFile(env: Environment): TemplateSpec {
   const { path } = secretFor(JOBS.backup, "BACKUP_KEY");
+  const syntax = secretSyntax(env);
+  const keys = syntax.optional(BACKUP_KEY_BEFORE);
   return {
-    data: `{{ with secret "${env.vault.kvMount}/data/${path}" }}{{ if index .Data.data "${BACKUP_KEY_BEFORE}" }}{{ index .Data.data "${BACKUP_KEY_BEFORE}" }}{{ end }}{{ end }}\n`,
+    data: `${syntax.block(path, `{{ if ${keys} }}{{ ${keys} }}{{ end }}`)}\n`,
     destination: "secrets/backup-key-before",
     perms: "0600",
   };

@@ -3,7 +3,6 @@
  * for public data alone, so they need neither the lease nor a key of the exchange.
  */
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";
@@ -22,6 +21,7 @@ import {
   updatePolicy,
 } from "./policies";
 import { appDatabaseTemplate } from "./postgres";
+import { secretAccess } from "./secret-syntax";
 
 /** Inside the container; Nomad publishes it on a dynamic one. */
 const HEALTH_PORT = port(9465);
@@ -125,7 +125,7 @@ function program(
       BINANCE_MARKET_DATA_ENABLED: "true",
       ...own,
     },
-    vaultRole: vaultRole(env.nomad.namespace, job),
+    ...secretAccess(env, job),
     resources: { cpuMhz: 200, memory: Size.mebibytes(256), memoryMax: Size.gibibytes(2) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(10),

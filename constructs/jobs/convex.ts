@@ -1,5 +1,4 @@
 /** The Convex backend: one copy. Data in Postgres, files in MinIO; it keeps nothing itself. */
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { secretFor } from "../../contracts/secrets";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
@@ -9,6 +8,7 @@ import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { CONVEX_ROLE } from "./postgres";
+import { secretAccess, secretSyntax } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -62,14 +62,10 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           AWS_S3_DISABLE_SSE: "true",
         },
         templates: [
-          secretEnvTemplate(env.vault.kvMount, JOBS.convex, [
-            "INSTANCE_SECRET",
-            "AWS_ACCESS_KEY_ID",
-            "AWS_SECRET_ACCESS_KEY",
-          ]),
+          secretEnvTemplate(env, JOBS.convex, ["INSTANCE_SECRET", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
           postgresUrl(env),
         ],
-        vaultRole: vaultRole(env.nomad.namespace, JOBS.convex),
+        ...secretAccess(env, JOBS.convex),
         resources: env.resources.convex,
         killSignal: "SIGINT",
         // Writes in flight and the search index; it stops in a few seconds otherwise.
@@ -85,8 +81,10 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
 function postgresUrl(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.convex, "CONVEX_DB_PASSWORD");
   const host = `${serviceName("postgres")}.service.${env.consul.domain}:${env.ports.postgres}`;
+  const syntax = secretSyntax(env);
+  const url = `postgres://${CONVEX_ROLE}:{{ ${syntax.required(field)} | urlquery }}@${host}`;
   return {
-    data: `{{ with secret "${env.vault.kvMount}/data/${path}" }}\nPOSTGRES_URL="postgres://${CONVEX_ROLE}:{{ .Data.data.${field} | urlquery }}@${host}"\n{{ end }}\n`,
+    data: `${syntax.block(path, `\nPOSTGRES_URL="${url}"\n`)}\n`,
     destination: "secrets/postgres.env",
     asEnv: true,
     perms: "0600",

@@ -29,7 +29,7 @@ export function outageSettings(env: Environment): OutageSettings {
         title: `Node ${name}`,
         url: `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}/v1/agent/health?type=client`,
       })),
-      { id: "vault", title: "Vault", url: new URL("/v1/sys/health", env.vault.address).href },
+      ...(env.vault ? [{ id: "vault", title: "Vault", url: new URL("/v1/sys/health", env.vault.address).href }] : []),
       { id: "service:postgres", title: "Postgres", url: `postgres://${host("postgres")}` },
       {
         id: "service:objectstore",

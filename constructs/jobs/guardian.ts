@@ -1,5 +1,4 @@
 /** The cutover's guardian: one small program, delivered with the job, that keeps judging the roll-back triggers. */
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { ALERT_FIELDS } from "../../contracts/secrets";
@@ -23,6 +22,7 @@ import {
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
+import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /** An outage of ten minutes, and the start after it. */
@@ -86,9 +86,9 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
               destination: `local/${name}`,
             })),
             { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-            secretEnvTemplate(env.vault.kvMount, JOBS.guardian, ["API_TOKEN", ...ALERT_FIELDS]),
+            secretEnvTemplate(env, JOBS.guardian, ["API_TOKEN", ...ALERT_FIELDS]),
           ],
-          vaultRole: vaultRole(namespace, JOBS.guardian),
+          ...secretAccess(env, JOBS.guardian),
           readsConsul: true,
           callsNomad: true,
           // Measured under Bun 1.4: 59 MiB after 60 rounds; what it keeps is bounded by the windows.

@@ -3,7 +3,6 @@
  * The buckets are versioned: deleted objects stay for the retention time, so a
  * backup always finds the objects that its rows name.
  */
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
@@ -11,6 +10,7 @@ import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
+import { secretAccess } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -26,10 +26,10 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       MINIO_UPDATE: "off",
     },
     templates: [
-      secretEnvTemplate(env.vault.kvMount, JOBS.objectstore, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"]),
+      secretEnvTemplate(env, JOBS.objectstore, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"]),
       { data: START, destination: "local/start.sh", perms: "0755" },
     ],
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.objectstore),
+    ...secretAccess(env, JOBS.objectstore),
     resources: env.resources.objectstore,
     killSignal: "SIGTERM",
     killTimeout: env.dataPlane.killTimeout,
@@ -42,7 +42,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
     entrypoint: ["/bin/sh", "/local/buckets.sh"],
     env: { MINIO_URL: "http://${NOMAD_ADDR_s3}", MC_CONFIG_DIR: "/secrets/mc" },
     templates: [
-      secretEnvTemplate(env.vault.kvMount, JOBS.objectstore, [
+      secretEnvTemplate(env, JOBS.objectstore, [
         "MINIO_ROOT_USER",
         "MINIO_ROOT_PASSWORD",
         "AWS_ACCESS_KEY_ID",
@@ -55,7 +55,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       json("backup-policy", BACKUP_POLICY),
       json("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
     ],
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.objectstore),
+    ...secretAccess(env, JOBS.objectstore),
     // Measured: the client of 2025-08 is killed at 128 MiB, while it asks for a user's policies.
     resources: { cpuMhz: 100, memory: Size.mebibytes(256) },
     killSignal: "SIGTERM",

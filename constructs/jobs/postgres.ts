@@ -1,5 +1,4 @@
 /** Postgres: one copy, pinned to the node that has its volume. */
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { secretFor } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
@@ -8,6 +7,7 @@ import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
+import { secretAccess, secretSyntax } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -24,15 +24,16 @@ export function appDatabaseUrl(env: Environment, password: string): string {
 }
 
 /**
- * The same, made from the password in Vault: the path of TIMESCALE_URL has the keys by which the worker trades.
+ * The same, made from the stored password: the path of TIMESCALE_URL has the keys by which the worker trades.
  * @param variable that is given the address @param options of the client, "?sslmode=disable"
  */
 export function appDatabaseTemplate(env: Environment, job: JobName, variable: string, options = ""): TemplateSpec {
   const { path, field } = secretFor(job, "APP_DB_PASSWORD");
-  const url = appDatabaseUrl(env, `{{ .Data.data.${field} | urlquery }}`);
+  const syntax = secretSyntax(env);
+  const url = appDatabaseUrl(env, `{{ ${syntax.required(field)} | urlquery }}`);
   return {
-    data: `{{ with secret "${env.vault.kvMount}/data/${path}" }}${variable}=${url}${options}{{ end }}\n`,
-    destination: "secrets/vault.env",
+    data: `${syntax.block(path, `${variable}=${url}${options}`)}\n`,
+    destination: syntax.envFile,
     asEnv: true,
     perms: "0600",
   };
@@ -65,11 +66,11 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       GVFX_INITIALIZE: env.dataPlane.initializeEmptyVolumes ? "yes" : "no",
     },
     templates: [
-      secretEnvTemplate(env.vault.kvMount, JOBS.postgres, ["POSTGRES_PASSWORD"]),
-      { data: START, destination: "local/start.sh", perms: "0755" },
+      secretEnvTemplate(env, JOBS.postgres, ["POSTGRES_PASSWORD"]),
+      { data: startScript(secretSyntax(env).store), destination: "local/start.sh", perms: "0755" },
       { data: HBA, destination: "local/pg_hba.conf" },
     ],
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.postgres),
+    ...secretAccess(env, JOBS.postgres),
     resources: env.resources.postgres,
     // SIGINT is Postgres' fast shutdown: clients are disconnected and a checkpoint is written. SIGTERM would wait for every client.
     killSignal: "SIGINT",
@@ -89,7 +90,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance),
     },
     templates: [
-      secretEnvTemplate(env.vault.kvMount, JOBS.postgres, [
+      secretEnvTemplate(env, JOBS.postgres, [
         "POSTGRES_PASSWORD",
         "CONVEX_DB_PASSWORD",
         "APP_DB_PASSWORD",
@@ -97,7 +98,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       ]),
       { data: ROLES, destination: "local/roles.sh", perms: "0755" },
     ],
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.postgres),
+    ...secretAccess(env, JOBS.postgres),
     resources: { cpuMhz: 100, memory: Size.mebibytes(64) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
@@ -135,18 +136,18 @@ host replication ${BACKUP_ROLE} all scram-sha-256
 `;
 
 /** Refuses an empty volume unless it is the first boot: an empty one means the wrong disk, and would become an empty database. */
-const START = `#!/bin/bash
+const startScript = (store: string): string => `#!/bin/bash
 set -euo pipefail
 if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
   echo "postgres: the volume at $PGDATA is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
   echo "postgres: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
   exit 78
 fi
-# The superuser's password is what Vault says, also after a rotation: the image sets it at a first boot alone. In this
+# The superuser's password is what ${store} says, also after a rotation: the image sets it at a first boot alone. In this
 # container the socket is trusted; the password goes through a variable of psql, never through an argument.
 (
   for _ in $(seq 1 60); do psql -U postgres -d postgres -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-  psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the task roles waits for the one in Vault" >&2
+  psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the task roles waits for the one in ${store}" >&2
 \\set superuser_password \`printf %s "$POSTGRES_PASSWORD"\`
 ALTER ROLE postgres PASSWORD :'superuser_password';
 SQL
@@ -164,7 +165,7 @@ CREATE OR REPLACE FUNCTION gvfx_platform.serialize_ddl() RETURNS event_trigger L
 SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN (''CREATE TABLE'', ''CREATE INDEX'') EXECUTE FUNCTION gvfx_platform.serialize_ddl()'
   WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
 
-/** Creates the roles and databases, and sets their passwords to what Vault says. Safe to repeat. Passwords go through psql variables, never through arguments. */
+/** Creates the roles and databases, and sets their passwords to the stored ones. Safe to repeat. Passwords go through psql variables, never through arguments. */
 export const ROLES = `#!/bin/bash
 set -euo pipefail
 export PGPASSWORD="$POSTGRES_PASSWORD"

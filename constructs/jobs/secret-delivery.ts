@@ -3,6 +3,7 @@ import { ProblemError } from "../../contracts/problem";
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import type { JobSpec } from "../nomad/spec";
+import { secretSyntax, type SecretSyntax } from "./secret-syntax";
 
 /** @throws ProblemError that lists every secret which no template of its job reads */
 export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec[]): void {
@@ -12,7 +13,7 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
     return SECRETS.filter(
       ({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field),
     )
-      .filter((secret) => !readsSecret(blocks, env.vault.kvMount, secret))
+      .filter((secret) => !readsSecret(blocks, secretSyntax(env), secret))
       .map(({ field }) => ({ job: job.id, field }));
   });
   if (undelivered.length === 0) return;
@@ -31,10 +32,12 @@ function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
 }
 
 function secretBlocks({ group }: JobSpec): string[] {
-  return group.tasks.flatMap(({ templates = [] }) => templates.flatMap(({ data }) => data.split("with secret ")));
+  return group.tasks.flatMap(({ templates = [] }) =>
+    templates.flatMap(({ data }) => data.split(/(?=\{\{ with (?:secret|nomadVar) )/)),
+  );
 }
 
-function readsSecret(blocks: readonly string[], mount: string, { path, field }: Secret): boolean {
-  const reference = new RegExp(`\\.Data\\.data(\\.| ")${field}\\b`);
-  return blocks.some((block) => block.startsWith(`"${mount}/data/${path}"`) && reference.test(block));
+function readsSecret(blocks: readonly string[], syntax: SecretSyntax, { path, field }: Secret): boolean {
+  const references = [syntax.required(field), syntax.optional(field)].map((value) => `{{ ${value} `);
+  return blocks.some((block) => block.startsWith(syntax.open(path)) && references.some((text) => block.includes(text)));
 }

@@ -1,36 +1,40 @@
-/** Templates that a task renders through its workload identity: from Vault and from Nomad variables. */
+/** Templates that a task renders through its workload identity: secrets, and settings from Nomad variables. */
 import { createHash } from "node:crypto";
 import type { EnvSpec } from "../../contracts/env";
 import { secretFor, type Secret } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
+import type { Environment } from "../../environments/schema";
 import type { TemplateSpec } from "../nomad/spec";
 import { stableJson } from "../nomad/render";
+import { secretSyntax, vaultSyntax, type SecretSyntax } from "./secret-syntax";
 
 /**
- * A template that turns fields of Vault entries into environment variables. An
- * optional field that Vault does not have is left out: the app refuses empty values.
+ * A template that turns secrets into environment variables. An optional
+ * field that the store does not have is left out: the app refuses empty values.
+ * @param store the environment, or the path of a Vault mount
  */
 export function secretEnvTemplate(
-  mount: string,
+  store: Pick<Environment, "vault"> | string,
   job: JobName,
   fields: readonly string[],
-  destination = "secrets/vault.env",
+  destination?: string,
 ): TemplateSpec {
+  const syntax = typeof store === "string" ? vaultSyntax(store) : secretSyntax(store);
   const byPath = new Map<string, Secret[]>();
   for (const field of [...fields].sort()) {
     const secret = secretFor(job, field);
     byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), secret]);
   }
-  const blocks = [...byPath].map(
-    ([path, secrets]) => `{{ with secret "${mount}/data/${path}" }}\n${secrets.map(envLine).join("\n")}\n{{ end }}`,
+  const blocks = [...byPath].map(([path, secrets]) =>
+    syntax.block(path, `\n${secrets.map((secret) => envLine(syntax, secret)).join("\n")}\n`),
   );
-  return { data: `${blocks.join("\n")}\n`, destination, asEnv: true, perms: "0600" };
+  return { data: `${blocks.join("\n")}\n`, destination: destination ?? syntax.envFile, asEnv: true, perms: "0600" };
 }
 
-function envLine({ field, required }: Secret): string {
+function envLine(syntax: SecretSyntax, { field, required }: Secret): string {
   // A required field that is absent must stop the render (ErrMissingKey), not start the app without it.
-  if (required) return `${field}={{ .Data.data.${field} | toJSON }}`;
-  return `{{ if index .Data.data "${field}" }}${field}={{ index .Data.data "${field}" | toJSON }}{{ end }}`;
+  if (required) return `${field}={{ ${syntax.required(field)} | toJSON }}`;
+  return `{{ if ${syntax.optional(field)} }}${field}={{ ${syntax.optional(field)} | toJSON }}{{ end }}`;
 }
 
 /** A template that turns the keys of Nomad variables into environment variables. */

@@ -1,7 +1,6 @@
 /** Prometheus with a month of history and its screen, and beside it what asks Postgres. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { vaultRole } from "../../contracts/identity";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";
@@ -18,6 +17,7 @@ import {
   updatePolicy,
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
+import { secretAccess } from "../jobs/secret-syntax";
 import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -134,7 +134,7 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
       // Its client asks for TLS otherwise, which the platform's Postgres has not: the tailnet encrypts.
       appDatabaseTemplate(env, JOBS.metrics, "DATA_SOURCE_NAME", "?sslmode=disable&default_transaction_read_only=on"),
     ],
-    vaultRole: vaultRole(env.nomad.namespace, JOBS.metrics),
+    ...secretAccess(env, JOBS.metrics),
     resources: { cpuMhz: 50, memory: Size.mebibytes(32), memoryMax: Size.mebibytes(64) },
   };
 }

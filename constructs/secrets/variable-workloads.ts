@@ -31,8 +31,8 @@ export class VariableWorkloads extends Construct {
   }
 }
 
-/** Exact paths, no glob. `list` lets a template check that a variable exists, where reading a missing one would block. */
+/** Read access to the job's own paths: exact names, no glob. */
 export function secretReaderRules(namespace: string, job: JobName): NomadRules {
-  const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read", "list"] }] as const);
+  const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
   return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };
 }

@@ -25,17 +25,16 @@ export const backupSchema = z.strictObject({
   objectRetention: duration("30d"),
   /** Time between two checks of the repository. Each reads a part of its data. */
   checkEvery: duration("24h"),
-  /** A second copy at any address that speaks S3. Its keys are in Vault (BACKUP_S3_KEY_ID, BACKUP_S3_SECRET_KEY). */
+  /** A second copy at any address that speaks S3. Its keys are the secrets BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY. */
   s3: z
     .strictObject({
-      /** As restic writes it: s3:, the server's address, the bucket and a folder. */
+      /** As restic writes it: `s3:host[:port]/bucket[/path]`. The host may have `http://` or `https://` before it; the default is HTTPS. */
       repository: withExample(
-        z
-          .string()
-          .regex(
-            /^s3:https?:\/\/[^/\s@]+\/[a-z0-9.-]{3,63}(\/[A-Za-z0-9._-]+)*$/,
-            "must be s3:, the server's address, a bucket and a folder, without credentials",
-          ),
+        z.string().regex(
+          // restic reads whatever begins with "s3:http" as a URL.
+          /^s3:(https?:\/\/|\/\/|(?!http))[^/\s@]+\/[a-z0-9.-]{3,63}(\/[A-Za-z0-9._-]+)*\/?$/,
+          "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials",
+        ),
         "s3:https://s3.example.com/gvfx-backups/production",
       ),
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
@@ -45,7 +44,7 @@ export const backupSchema = z.strictObject({
   deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx-backup", "BACKUP_DEAD_MAN_URL").optional(),
   /** Snapshots of the clusters below, beside Nomad's, which every backup holds. */
   clusterSnapshots: z.strictObject({
-    /** Needs a token in Vault (CONSUL_SNAPSHOT_TOKEN) that may write Consul's ACLs: Consul gives its snapshot to no other token. */
+    /** Needs the secret CONSUL_SNAPSHOT_TOKEN, a token that may write Consul's ACLs: Consul gives its snapshot to no other token. */
     consul: z.discriminatedUnion("permitted", [
       z.strictObject({ permitted: z.literal(true) }),
       refused("its snapshot needs a token that could do anything"),

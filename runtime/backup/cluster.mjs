@@ -11,6 +11,8 @@ import { describe } from "../guardian/http.mjs";
 
 /** A snapshot is made before its first byte is sent; a large one takes seconds. */
 const SILENCE_MS = 120_000;
+/** One to the active server, and one more if it changes meanwhile. */
+const MAX_REDIRECTS = 2;
 
 /** @typedef { { taken: true, bytes: number, sha256: string } | { taken: false, reason: string }} Snapshot */
 /** @typedef { { name: "nomad" | "consul" | "vault", title: string, permitted: boolean, reason?: string, url?: string, socketPath?: string, headers: Record<string, string>, caFile?: string, digestHeader?: string, missing?: string }} Source */
@@ -72,13 +74,21 @@ async function save(source, file) {
   return { taken: true, bytes, sha256: sum.toString("hex") };
 }
 
-/** @param {Source} source @returns {Promise<import("node:http").IncomingMessage>} */
-function get({ title, url = "", socketPath, headers, caFile }) {
+/** @param {Source} source @param {number} redirects how many more to follow @returns {Promise<import("node:http").IncomingMessage>} */
+function get(source, redirects = MAX_REDIRECTS) {
+  const { title, url = "", socketPath, headers, caFile } = source;
   return new Promise((resolve, reject) => {
     const { request } = url.startsWith("https:") ? https : http;
     const sent = request(url, { headers, timeout: SILENCE_MS, agent: false, ...(socketPath ? { socketPath } : {}), ...(caFile ? { ca: readFileSync(caFile) } : {}) }, (answer) => {
       if (answer.statusCode === 200) return resolve(answer);
       answer.resume();
+      // A Vault standby does not forward this request: it redirects to the active server.
+      const target = source.name === "vault" && answer.statusCode === 307 ? answer.headers.location : undefined;
+      if (target && redirects > 0 && URL.canParse(target, url)) {
+        const next = new URL(target, url);
+        if (url.startsWith("https:") && next.protocol !== "https:") return reject(new Error(`it redirects to ${next.origin}, where the token would be sent without TLS. Fix: set an https api_addr on Vault's servers`));
+        return resolve(get({ ...source, url: next.href }, redirects - 1));
+      }
       reject(new Error(`it answered ${answer.statusCode}${answer.statusCode === 403 ? ": its token may not take one; see docs/backup.md, \"Snapshots of the clusters\"" : ""}`));
     });
     sent.once("timeout", () => sent.destroy(new Error(`${title} was silent for ${SILENCE_MS / 1000} s`)));

@@ -46,7 +46,8 @@ export async function collect(run, settings, access, { now, log, pauseMs }) {
     finishedAt: new Date(now()).toISOString(),
     postgres: { ...dump, timeline: number("timeline"), files: number("files"), bytes: number("bytes") },
     objects,
-    cluster: taken.cluster,
+    // The manifest's format has an entry for each of the three.
+    cluster: { ...taken.cluster, vault: taken.cluster.vault ?? { taken: false, reason: "the environment has no Vault" } },
   };
   writeFileSync(run.path("manifest.json"), `${JSON.stringify(manifest, null, 2)}\n`, { mode: 0o600 });
   run.write("warnings", [...warnings, ...taken.warnings].map((line) => `${line}\n`).join(""));
@@ -72,18 +73,23 @@ async function dumped(run, settings, now) {
 function sources({ clusterSnapshots: { consul, vault } }, access) {
   return [
     { name: "nomad", title: "Nomad", permitted: true, url: `${access.nomad.socketPath ? "http://nomad" : access.nomad.address}/v1/operator/snapshot`, socketPath: access.nomad.socketPath, headers: { "x-nomad-token": access.nomad.token }, digestHeader: "digest" },
-    { name: "consul", title: "Consul", permitted: consul.permitted, reason: consul.reason, url: `${access.consul.address}/v1/snapshot`, headers: { "x-consul-token": access.consul.token ?? "" }, missing: access.consul.token ? undefined : "CONSUL_SNAPSHOT_TOKEN is not in Vault (ops/backup-access)" },
-    {
-      name: "vault",
-      title: "Vault",
-      permitted: vault.permitted,
-      reason: vault.reason,
-      url: `${vault.address}/v1/sys/storage/raft/snapshot`,
-      headers: { "x-vault-token": access.vault.token ?? "" },
-      ...(vault.caFile ? { caFile: vault.caFile } : {}),
-      missing: !vault.caFile || existsSync(vault.caFile) ? undefined : `${vault.caFile} is not there`,
-    },
+    { name: "consul", title: "Consul", permitted: consul.permitted, reason: consul.reason, url: `${access.consul.address}/v1/snapshot`, headers: { "x-consul-token": access.consul.token ?? "" }, missing: access.consul.token ? undefined : "CONSUL_SNAPSHOT_TOKEN is not set (ops/backup-access)" },
+    ...(vault ? [vaultSource(vault, access.vault.token)] : []),
   ];
+}
+
+/** @param {NonNullable<Settings["clusterSnapshots"]["vault"]>} vault @param {string | undefined} token @returns {import("./cluster.mjs").Source} */
+function vaultSource({ permitted, reason, address = "", caFile }, token) {
+  return {
+    name: "vault",
+    title: "Vault",
+    permitted,
+    reason,
+    url: `${address.replace(/\/+$/, "")}/v1/sys/storage/raft/snapshot`,
+    headers: { "x-vault-token": token ?? "" },
+    ...(caFile ? { caFile } : {}),
+    missing: !caFile || existsSync(caFile) ? undefined : `${caFile} is not there`,
+  };
 }
 
 /** What a snapshot's manifest says. @param {Run} run */

@@ -30,7 +30,7 @@ function clean(message) {
 /** @param {string} name @returns {string} */
 function required(name) {
   const value = process.env[name];
-  if (!value) throw new Error(`${name} is not set: the job gvfx-backup sets it from Vault or Nomad; look at the job's templates and at contracts/secrets.ts`);
+  if (!value) throw new Error(`${name} is not set: the job gvfx-backup sets it from the secret store or from Nomad; look at the job's templates and at contracts/secrets.ts`);
   return value;
 }
 

@@ -1,0 +1,69 @@
+/** Every job gets the same secrets from Nomad Variables as from Vault. */
+import { jobViolations } from "../../constructs/guardrails/rules";
+import { variablesRead } from "../../constructs/guardrails/templates";
+import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
+import { outageSettings } from "../../constructs/jobs/guardian-outages";
+import { requireSecretsDelivered } from "../../constructs/jobs/secret-delivery";
+import { renderJob } from "../../constructs/nomad/render";
+import { secretReaderRules } from "../../constructs/secrets/variable-workloads";
+import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
+import type { Environment } from "../../environments/schema";
+import { everything, pinned, withoutVault } from "./worked-example";
+
+const tasksOf = (env: Environment, key: JobKey) =>
+  renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups.flatMap(({ Tasks }) => Tasks);
+
+/** For each template below secrets/: how it is rendered, and the paths and fields that it reads. */
+function secretReads(env: Environment, key: JobKey): unknown[] {
+  return tasksOf(env, key).flatMap(({ Name, Templates = [] }) =>
+    Templates.filter(({ DestPath }) => DestPath.startsWith("secrets/")).map(
+      ({ EmbeddedTmpl, DestPath: _, ...options }) => ({
+        task: Name,
+        options,
+        paths: [...EmbeddedTmpl.matchAll(/with (?:secret "gvfx\/data|nomadVar "secrets)\/([^"]+)"/g)].map(
+          ([, path]) => path,
+        ),
+        fields: EmbeddedTmpl.match(/\b[A-Z][A-Z0-9_]{2,}\b|\| \w+/g),
+      }),
+    ),
+  );
+}
+
+describe.each(JOB_KEYS)("%s without Vault", (key) => {
+  test("passes the guardrails, has no vault block, and gets every declared secret", () => {
+    const job = JOB_BUILDERS[key](withoutVault, pinned);
+    expect(jobViolations(renderJob(job))).toEqual([]);
+    expect(tasksOf(withoutVault, key).filter(({ Vault }) => Vault)).toEqual([]);
+    expect(JSON.stringify(renderJob(job))).not.toContain("with secret");
+    expect(() => requireSecretsDelivered(withoutVault, [job])).not.toThrow();
+  });
+
+  test("reads the same fields with the same quoting and options as with Vault", () => {
+    expect(secretReads(withoutVault, key)).toEqual(secretReads(everything, key));
+  });
+
+  test("is granted exactly the secret variables that it reads", () => {
+    const read = tasksOf(withoutVault, key)
+      .flatMap(({ Templates = [] }) => Templates.flatMap(({ EmbeddedTmpl }) => variablesRead(EmbeddedTmpl)))
+      .filter((path) => path?.startsWith("secrets/"));
+    const granted = secretReaderRules("gvfx", JOBS[key]).namespace.gvfx.variables!.path;
+    expect(new Set(Object.keys(granted))).toEqual(new Set(read));
+  });
+});
+
+test("templates for the other store deliver nothing", () => {
+  expect(() => requireSecretsDelivered(withoutVault, [JOB_BUILDERS.api(everything, pinned)])).toThrow(/API_TOKEN/);
+  expect(() => requireSecretsDelivered(everything, [JOB_BUILDERS.api(withoutVault, pinned)])).toThrow(/API_TOKEN/);
+});
+
+test("the guardian probes Vault only where there is one", () => {
+  const probed = (env: Environment): string[] => outageSettings(env).endpoints.map(({ id }) => id);
+  expect(probed(everything)).toContain("vault");
+  expect(probed(withoutVault)).toEqual(probed(everything).filter((id) => id !== "vault"));
+});
+
+test("the backup has no settings for a snapshot of Vault", () => {
+  const collect = tasksOf(withoutVault, "backup").find(({ Name }) => Name === "collect")!;
+  const settings = collect.Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl;
+  expect(Object.keys((JSON.parse(settings) as { clusterSnapshots: object }).clusterSnapshots)).toEqual(["consul"]);
+});
