@@ -131,6 +131,12 @@ export class Terraform {
     });
   }
 
+  /** Keeps a resource whose creation failed, instead of replacing it. */
+  async untaint(stack: AnyStackId, address: string): Promise<void> {
+    await this.init(stack);
+    await this.change(stack, ["untaint", "-no-color", LOCK_WAIT, address], { finish: true });
+  }
+
   async destroy(stack: AnyStackId, onLine?: (line: string) => void): Promise<void> {
     // An empty state is harmless here, and expected when a destroy is repeated.
     await this.prepare(stack);
