@@ -15,11 +15,16 @@ const NO_CHECKSUM = /^0{64}$/;
 /** Address of a node or server. 100.100.100.100 is every tailnet's own resolver, 127.0.0.1 every machine itself. */
 const ADDRESS = /\b(?!(100\.100\.100\.100|127\.0\.0\.1)\b)\d+\.\d+\.\d+\.\d+\b/;
 /** Parts whose addresses commands connect to. */
-const REACHED = /^(nodes|nomad|consul|vault|images)\b/;
+const REACHED = /^(nodes|witness|nomad|consul|vault|images)\b/;
 
 const example = [...strings(production), ...strings(staging)].map(({ value }) => value);
 const keys = new Set(example.filter((value) => KEY.test(value)));
-const addresses = new Set(example.filter((value) => ADDRESS.test(value)));
+/** With those that only production.ts has. It is not imported, since the operator may have edited it. */
+const addresses = new Set([
+  ...example.filter((value) => ADDRESS.test(value)),
+  "100.64.0.13",
+  "http://100.64.0.11:8500",
+]);
 
 /**
  * Every value of an environment that is still the example's. An operator's own
@@ -91,6 +96,6 @@ export function filledIn<T extends object>(environment: T, file: string): T {
     { file, paths: left.map(({ path }) => path) },
     `${file} still has ${left.length} values of the worked example, which belong to nobody:\n` +
       `${lines.join("\n")}\nNothing was asked, and nothing changed.\n` +
-      `Fix: fill in yours there (README, "Your own platform"); npm start lists what is left`,
+      `Fix: gvfx init writes a file for your machines; or fill in yours there, and npm start lists what is left`,
   );
 }

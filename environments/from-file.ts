@@ -4,7 +4,11 @@ import { dirname, relative, resolve } from "node:path";
 import { decoded } from "../contracts/text-file";
 import { compiled, evaluated, SourceError, wrapped } from "./compile.cjs";
 import { SOURCES } from "./place";
+import { production } from "./production";
 import type { Environment } from "./schema";
+import { isShippedExample } from "./shipped";
+
+const PACKAGE = "tv-goldviewfx-platform";
 
 /** Whether GVFX_ENV says a path, and no name. */
 export function isPath(selector: string): boolean {
@@ -34,7 +38,13 @@ export function readEnvironmentFile(file: string): unknown {
     absWorkingDir: dirname(file),
     outfile,
     sourcemap: "external",
-    alias: { "tv-goldviewfx-platform": SOURCES },
+    alias: {
+      [PACKAGE]: SOURCES,
+      // A deployed file that spreads the shipped example must not change its layout with it.
+      ...(isShippedExample("production", production)
+        ? { [`${PACKAGE}/environments/production`]: resolve(SOURCES, "environments/former-production.ts") }
+        : {}),
+    },
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;
   return environmentIn(

@@ -1,7 +1,9 @@
 /** From what an environment file says to a typed environment, or to all of its errors at once. */
 import * as z from "zod";
-import { environmentSchema, type Environment } from "./schema";
+import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { crossFindings, type Finding } from "./schema/cross-checks";
+import { formatPath, valueAt, type Path } from "./schema/paths";
+import { withDefaults } from "./with-defaults";
 
 /** All errors of an environment; the message lists each with its path, what is wrong and an example. */
 export class EnvironmentError extends Error {
@@ -22,14 +24,18 @@ export class EnvironmentError extends Error {
 }
 
 /**
- * Validates an environment.
+ * Applies the defaults to an environment, and validates it.
  * @param name of the environment, for messages
  * @throws EnvironmentError with every error found
  */
-export function parseEnvironment(name: string, input: unknown): Environment {
+export function parseEnvironment(name: string, file: unknown): Environment {
+  const input = withDefaults(file as EnvironmentFile);
   // Compiling a parser for each object costs more than it saves in so few parses.
   const result = environmentSchema.safeParse(input, { jitless: true });
-  const structural = result.success ? [] : result.error.issues.flatMap((issue) => findingsOf(issue, input));
+  const issues = result.error?.issues ?? [];
+  // A default is wrong only when the field that it derives from is: report that field alone.
+  const own = issues.filter(({ path }) => valueAt(file, path) !== undefined || valueAt(input, path) === undefined);
+  const structural = (own.length > 0 ? own : issues).flatMap((issue) => findingsOf(issue, input));
   const unsound = new Set<string>();
   const sections = result.success ? result.data : soundSections(input, unsound);
   const findings = [...structural, ...crossFindings(sections, unsound)];
@@ -48,40 +54,22 @@ function soundSections(input: unknown, unsound: Set<string>): Partial<Environmen
   return Object.fromEntries(sections) as Partial<Environment>;
 }
 
-type Path = readonly PropertyKey[];
-
 function findingsOf(issue: z.core.$ZodIssue, input: unknown): Finding[] {
   if (issue.code === "unrecognized_keys") {
     const known = knownKeys(issue.path, input);
     return issue.keys.map((key) => ({
-      path: render([...issue.path, key]),
+      path: formatPath([...issue.path, key]),
       message: `is not a field of the environment; remove it or correct the name${known.length ? ` (fields here: ${known.join(", ")})` : ""}`,
     }));
   }
   const missing = valueAt(input, issue.path) === undefined;
   return [
     {
-      path: render(issue.path),
+      path: formatPath(issue.path),
       message: missing ? `is missing${issue.code === "custom" ? ` (${issue.message})` : ""}` : issue.message,
       example: exampleAt(issue.path, input),
     },
   ];
-}
-
-function render(path: Path): string {
-  return (
-    path.reduce<string>(
-      (text, part) => (typeof part === "number" ? `${text}[${part}]` : text ? `${text}.${String(part)}` : String(part)),
-      "",
-    ) || "(the whole file)"
-  );
-}
-
-function valueAt(value: unknown, path: Path): unknown {
-  return path.reduce<unknown>(
-    (at, part) => (at === null || at === undefined ? undefined : (at as Record<PropertyKey, unknown>)[part]),
-    value,
-  );
 }
 
 function knownKeys(path: Path, input: unknown): string[] {

@@ -11,6 +11,7 @@ import {
 } from "./schema/cluster";
 import { coverageSchema } from "./schema/coverage";
 import { dataMoveSchema } from "./schema/data-move";
+import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
 import { label, withExample } from "./schema/fields";
 import { labSchema } from "./schema/lab";
@@ -80,8 +81,17 @@ export const environmentSchema = z.strictObject({
 
 /** A validated environment: durations, sizes and ports are their own types. */
 export type Environment = z.output<typeof environmentSchema>;
-/** What an environment file writes: durations and sizes as text, ports as numbers. */
+/** An environment with every default written out: durations and sizes as text, ports as numbers. */
 export type EnvironmentInput = z.input<typeof environmentSchema>;
+/** What an environment file writes: an EnvironmentInput, less any field that has a default. */
+export type EnvironmentFile = OptionalIn<EnvironmentInput, ReturnType<typeof defaultsFor>>;
+type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]
+  ? OptionalIn<Item, Defaults extends readonly (infer Default)[] ? Default : unknown>[]
+  : T extends object
+    ? { [K in keyof T as Exclude<K, keyof Defaults>]: T[K] } & {
+        [K in keyof T & keyof Defaults]?: OptionalIn<T[K], Defaults[K]>;
+      }
+    : T;
 /** The lab's section of an environment that has one. */
 export type Lab = NonNullable<Environment["lab"]>;
 export type AppNode = Environment["nodes"][number];

@@ -2,7 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { documentationValues } from "../../environments/documentation";
 import { loadEnvironment } from "../../environments/load";
+import { production } from "../../environments/production";
+import { digestOf, isShippedExample } from "../../environments/shipped";
 import { readSynthesized } from "../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../synth";
 
@@ -15,4 +18,13 @@ test.each(["production", "staging"])("%s makes four stacks that keep every rule"
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+test("production.ts is recognized as the shipped example, unless its machines were filled in", () => {
+  const filledIn = !documentationValues(production).some(({ path }) => path.startsWith("nodes"));
+  // On a failure after a change of the example, put this digest into environments/shipped.ts.
+  expect({ digest: digestOf(production), shipped: isShippedExample("production", production) }).toEqual({
+    digest: expect.any(String),
+    shipped: !filledIn,
+  });
 });

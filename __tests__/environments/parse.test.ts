@@ -37,8 +37,8 @@ test("staging shares the tailnet and nothing that has a name on it", () => {
   expect(s.tailnet.enabled && s.tailnet.tagPrefix).not.toBe(p.tailnet.enabled && p.tailnet.tagPrefix);
   expect(s.nomad.namespace).not.toBe(p.nomad.namespace);
   expect(s.consul.domain).not.toBe(p.consul.domain);
-  expect(s.vault.kvMount).not.toBe(p.vault.kvMount);
-  expect(s.vault.authPath).not.toBe(p.vault.authPath);
+  expect(s.vault?.kvMount).not.toBe(p.vault?.kvMount);
+  expect(s.vault?.authPath).not.toBe(p.vault?.authPath);
   expect(staging.backend).not.toEqual(production.backend);
   const addresses = [...p.nodes, ...s.nodes].map((n) => n.tailnetAddress);
   expect(new Set(addresses).size).toBe(addresses.length);
@@ -65,7 +65,11 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["two nodes of one name", { "nodes.1.name": "server-1" }],
   ["two nodes of one address", { "nodes.1.tailnetAddress": "100.64.0.11" }],
   ["a misspelt field", { "nomad.adress": "x" }],
-  ["a missing section", { vault: undefined }],
+  ["a missing section", { witness: undefined }],
+  ["an existing agent on no machine", { "consul.existingAgents": ["server-9"] }],
+  ["a node among the adopted cluster's other clients", { "nomad.adopt": { clients: ["100.64.0.11"] } }],
+  ["a device name for a machine that Vultr creates", { "witness.tailnetName": "witness.example-tailnet.ts.net" }],
+  ["a Vault mount with a trailing slash", { "vault.kvMount": "team/kv/" }],
   ["a duration without unit", { "nomad.heartbeatGrace": "5" }],
   ["a decimal size", { "resources.api.memory": "1GB" }],
   ["a port out of range", { "ports.api": 70_000 }],
@@ -125,7 +129,7 @@ test("all errors are listed at once, structural ones and those across sections",
     "nodes.0.tailnetAddress": "10.0.0.1",
     "ports.api": 3000,
     "consul.aclsEnabled": false,
-    vault: undefined,
+    "vault.servers": undefined,
     "tuning.api": { FOO: "1" },
   });
   expect(found.map(({ path }) => path).sort()).toEqual([
@@ -133,7 +137,7 @@ test("all errors are listed at once, structural ones and those across sections",
     "nodes[0].tailnetAddress",
     "ports.api",
     "tuning.api.FOO",
-    "vault",
+    "vault.servers",
   ]);
 });
 

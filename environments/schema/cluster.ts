@@ -151,13 +151,27 @@ export const consulSchema = z.strictObject({
   recursors: z.array(withExample(z.ipv4(), "100.100.100.100")).min(1),
 });
 
+/** Without a trailing slash: Vault redirects a path with two. */
+const vaultUrl = (example: string): z.ZodURL =>
+  withExample(
+    url(example).overwrite((text) => text.replace(/\/+$/, "")),
+    example,
+  );
+
 export const vaultSchema = z.strictObject({
-  address: url("https://100.64.0.21:8200"),
+  address: vaultUrl("https://100.64.0.21:8200"),
   /** Where the operator reaches it when that is another address, for example a port published on loopback. */
-  operatorAddress: url("https://127.0.0.1:18200").optional(),
+  operatorAddress: vaultUrl("https://127.0.0.1:18200").optional(),
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
   /** KV version 2 mount that holds the platform's secrets. */
-  kvMount: label("gvfx"),
+  kvMount: withExample(
+    z.string().regex(/^\w[\w.-]*(\/\w[\w.-]*)*$/, "must be the path of a mount, without a leading or trailing slash"),
+    "gvfx",
+  ),
+  /** Use a KV version 2 mount that already exists; foundation then never creates, changes or removes it. Left out: foundation creates the mount, and deploy refuses one that it did not create. */
+  existingKvMount: z.boolean().optional(),
+  /** Vault Enterprise or OpenBao namespace of the mount and the auth method. Left out: the root namespace. */
+  namespace: nonEmpty("admin/trading").optional(),
   /** Path of the JWT auth method for Nomad workloads. */
   authPath: label("jwt-nomad"),
   /** PEM file on the nodes with the authority that signed Vault's certificate. */

@@ -13,6 +13,7 @@ import { singletonFindings } from "../singleton/inequalities";
 import { backupFindings } from "./backup-checks";
 import { coverageFindings } from "./coverage-checks";
 import { inTailnet } from "./fields";
+import { adoptionFindings, existingAgentFindings } from "./layout-checks";
 import { learningFindings, storeFindings, tuningFindings } from "./tuning-checks";
 
 export interface Finding {
@@ -160,6 +161,12 @@ const CHECKS: readonly CrossCheck[] = [
         findings.push({
           path: "witness.tailnetAddress",
           message: "is set although Vultr makes the machine: its address is read back from the tailnet; remove it",
+        });
+      if (vultr.enabled && witness.tailnetName)
+        findings.push({
+          path: "witness.tailnetName",
+          message:
+            "names an existing machine, but Vultr would create another; remove it, or set vultr.enabled to false",
         });
       if (vultr.enabled && witness.ssh.hostKey)
         findings.push({
@@ -330,6 +337,8 @@ const CHECKS: readonly CrossCheck[] = [
     },
   },
   { needs: ["dataPlane", "vault", "lab"], check: backupFindings },
+  { needs: ["nodes", "witness", "consul"], check: existingAgentFindings },
+  { needs: ["nodes", "witness", "nomad"], check: adoptionFindings },
   { needs: ["coverage"], check: coverageFindings },
   {
     needs: ["resources"],

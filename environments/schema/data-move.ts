@@ -10,21 +10,23 @@ const inCheckout = (example: string) =>
   );
 
 export const dataMoveSchema = z.strictObject({
-  /** Where the app's Convex functions and schema are taken from: an export carries neither. */
-  app: z.discriminatedUnion("from", [
-    z.strictObject({
-      from: z.literal("repository"),
-      /** What `git fetch` takes. */
-      repository: nonEmpty("git@git.example.com:trading/tv-goldviewfx.git"),
-      /** The commit that runs on the legacy host: a branch would deploy different functions on different days. */
-      revision: withExample(
-        z.string().regex(/^[0-9a-f]{40}$/, "must be a whole commit id, 40 lower-case hex digits"),
-        "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
-      ),
-    }),
-    /** Of this repository: for a lab, whose Convex runs nobody's code. */
-    z.strictObject({ from: z.literal("folder"), folder: inCheckout("lab/convex-app") }),
-  ]),
+  /** Where the app's Convex functions and schema are taken from: an export carries neither. Left out: a data move needs `--app-source`. */
+  app: z
+    .discriminatedUnion("from", [
+      z.strictObject({
+        from: z.literal("repository"),
+        /** What `git fetch` takes. */
+        repository: nonEmpty("git@git.example.com:trading/tv-goldviewfx.git"),
+        /** The commit that runs on the legacy host: a branch would deploy different functions on different days. */
+        revision: withExample(
+          z.string().regex(/^[0-9a-f]{40}$/, "must be a whole commit id, 40 lower-case hex digits"),
+          "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
+        ),
+      }),
+      /** Of this repository: for a lab, whose Convex runs nobody's code. */
+      z.strictObject({ from: z.literal("folder"), folder: inCheckout("lab/convex-app") }),
+    ])
+    .optional(),
   /** CONVEX_URL that the legacy processes get. A name outlives a move of the data plane to the other node; the legacy host must resolve it. */
   convexUrl: url("http://gvfx-convex.service.consul:3210"),
   /** Files of the legacy checkout that may set CONVEX_URL, the one that counts first. Bun reads .env.local for what backend/.env leaves out. */

@@ -42,6 +42,7 @@ export const legacySchema = z.strictObject({
   }),
   /** Where the hand-started processes listen. */
   ports: z.strictObject({ frontend: portNumber(3000), api: portNumber(8787), rlService: portNumber(9101) }),
+  /** The app's checkout on the legacy host: absolute, or relative to the SSH user's home. */
   checkout: nonEmpty("/home/trader/tv-goldviewfx"),
   pidFiles: z.strictObject({
     api: nonEmpty(".pids/backend-api.pid"),

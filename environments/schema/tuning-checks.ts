@@ -49,7 +49,7 @@ function tuningErrors(service: AppService, key: string, value: string): string |
       ? `is not read by ${service}, only by ${others.join(" and ")}; move it there`
       : `is in no service's contract; correct the name (contracts/env-catalog.ts lists them)`;
   }
-  if (entry.secret) return "is a secret: put it into Vault, never into an environment file";
+  if (entry.secret) return "is a secret: store it with `gvfx secrets put`, never in an environment file";
   if (PLATFORM_KEYS[service].includes(key))
     return "is set by the platform from other fields of the environment; remove it";
   if (service !== "worker" && WORKER_ONLY_KEYS.has(key))

@@ -1,6 +1,8 @@
 /** docs/reference/environment.md: every field of an environment file, from the schema that validates it. */
 import { z } from "zod";
 import { environmentSchema } from "../../../environments/schema";
+import { defaultsFor } from "../../../environments/schema/defaults";
+import { valueAt } from "../../../environments/schema/paths";
 import { commentsOf, schemaComments, type Comments } from "./schema-comments";
 
 export interface FieldRow {
@@ -8,6 +10,8 @@ export interface FieldRow {
   readonly path: string;
   readonly takes: string;
   readonly optional: boolean;
+  /** As JSON. */
+  readonly default: string | undefined;
   readonly example: string | undefined;
   readonly says: string | undefined;
 }
@@ -31,6 +35,7 @@ const defOf = (schema: z.ZodType): Def => schema._zod.def as unknown as Def;
 /** Rows of every field that takes a value, in the order of the schema. */
 export function environmentRows(comments: Comments): FieldRow[] {
   const rows: FieldRow[] = [];
+  const defaults = defaultsFor({});
   const walk = (
     schema: z.ZodType,
     path: string,
@@ -50,37 +55,55 @@ export function environmentRows(comments: Comments): FieldRow[] {
         const names = Object.keys(def.shape!);
         const told = commentsOf(comments, names);
         if (says !== undefined)
-          rows.push({ path: path + variant, takes: "a group", optional, example: undefined, says });
+          rows.push({ path: path + variant, takes: "a group", optional, default: undefined, example: undefined, says });
         for (const name of names)
           walk(def.shape![name], path === "" ? name : `${path}.${name}`, variant, false, told[name]);
         return;
       }
       case "array":
         if (defOf(def.element!).type === "object") {
-          rows.push({ path: path + variant, takes: "a list", optional, example: undefined, says });
+          rows.push({ path: path + variant, takes: "a list", optional, default: undefined, example: undefined, says });
           return walk(def.element!, `${path}[]`, variant, false, undefined);
         }
         break;
       case "union":
         if (def.options!.some((option) => defOf(option).type === "object")) {
-          rows.push({ path: path + variant, takes: "one of several forms", optional, example: undefined, says });
+          rows.push({
+            path: path + variant,
+            takes: "one of several forms",
+            optional,
+            default: undefined,
+            example: undefined,
+            says,
+          });
           for (const option of def.options!) walk(option, path, variantOf(option, def.discriminator), false, undefined);
           return;
         }
         break;
       case "record":
         if (defOf(def.valueType!).type === "object") {
-          rows.push({ path: path + variant, takes: "a group by name", optional, example: undefined, says });
+          rows.push({
+            path: path + variant,
+            takes: "a group by name",
+            optional,
+            default: undefined,
+            example: undefined,
+            says,
+          });
           return walk(def.valueType!, `${path}.<name>`, variant, false, undefined);
         }
         break;
       default:
     }
     const example = exampleOf(schema);
+    const value = valueAt(defaults, path.replaceAll("[]", ".0").split("."));
+    // Of a variant's own literal, only the default variant has the default.
+    const applies = value !== undefined && (def.type !== "literal" || def.values!.includes(value));
     rows.push({
       path: path + variant,
       takes: typeText(schema),
       optional,
+      default: applies ? JSON.stringify(value) : undefined,
       example: example === undefined ? undefined : JSON.stringify(example),
       says,
     });
@@ -141,17 +164,21 @@ export function environmentPage(root: string): string {
   const sections = [...new Set(rows.map(section))];
   const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
   const table = (of: readonly FieldRow[]): string[] => [
-    "| field | takes | example | |",
-    "|---|---|---|---|",
-    ...of.map(
-      ({ path, takes, optional, example, says }) =>
-        `| \`${path}\` | ${cell(takes)}${optional ? "; may be left out" : ""} | ${example === undefined ? "" : `\`${cell(example)}\``} | ${cell(says ?? "")} |`,
-    ),
+    "| field | takes | default | example | |",
+    "|---|---|---|---|---|",
+    ...of.map((row) => {
+      const takes = cell(row.takes) + (row.optional ? "; may be left out" : "");
+      const example = row.default === undefined ? row.example : undefined;
+      return `| \`${row.path}\` | ${takes} | ${code(row.default)} | ${code(example)} | ${cell(row.says ?? "")} |`;
+    }),
   ];
   return [
     "# Reference: the environment file",
     "",
-    "Every field of `environments/<name>.ts`, from the schema that validates it (`environments/schema/`).",
+    "Every field of an [environment file](../environments.md), from the schema that validates it (`environments/schema/`).",
+    "A field with a default may be left out, and so may a group of such fields. `<name>` stands for that field's value.",
+    'For the name "production", `gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.',
+    'A field marked "may be left out" gets its default only when its whole group is left out.',
     "Durations are written as `30s`, `5m` or `365d`, sizes as `512MiB`.",
     "All errors are listed at once, each with path, reason and example.",
     "Rules between fields are checked too (`environments/schema/cross-checks.ts`).",
@@ -164,6 +191,10 @@ export function environmentPage(root: string): string {
     "This page is made by `npm run docs`.",
     "",
   ].join("\n");
+}
+
+function code(text: string | undefined): string {
+  return text === undefined ? "" : `\`${cell(text)}\``;
 }
 
 function cell(text: string): string {

@@ -1,0 +1,113 @@
+import { production as example } from "../../environments/example";
+import { EnvironmentError, parseEnvironment } from "../../environments/parse";
+import { environmentSchema, type EnvironmentFile } from "../../environments/schema";
+import { withDefaults } from "../../environments/with-defaults";
+import first from "./releases/10bdb83.json";
+import second from "./releases/6530c7e.json";
+
+const ssh = { user: "deploy", hostKey: example.nodes[0].ssh.hostKey };
+const machine = (name: string, last: number) => ({
+  name,
+  tailnetName: `${name}.gold.test`,
+  tailnetAddress: `100.80.0.${last}`,
+  ssh,
+});
+const shortest: EnvironmentFile = {
+  name: "eu",
+  versions: { nomad: { sha256: "5a".repeat(32) }, consul: { version: "1.20.1", sha256: "5a".repeat(32) } },
+  nodes: [machine("a", 1), machine("b", 2)],
+  witness: machine("c", 3),
+  tailnet: { operators: ["operator@gold.test"] },
+  consul: { servers: ["100.80.0.2"], domain: "eu.consul" },
+  images: { registry: { host: "registry.gold.test" } },
+  legacy: { host: { tailnetAddress: "100.80.0.9", ssh } },
+};
+
+function errorPaths(file: unknown): string[] {
+  try {
+    parseEnvironment("planted", file);
+    return [];
+  } catch (error) {
+    if (!(error instanceof EnvironmentError)) throw error;
+    return error.findings.map(({ path }) => path);
+  }
+}
+
+// The JSON files hold what environments/production.ts, staging.ts and lab.ts exported in those releases.
+test.each([
+  ...first.map((file) => ["10bdb83", file.name, file] as const),
+  ...second.map((file) => ["6530c7e", file.name, file] as const),
+])("release %s: no default changes its %s", (_release, name, file) => {
+  expect(withDefaults(file as EnvironmentFile)).toStrictEqual(file);
+  expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(file));
+});
+
+test("names, paths and addresses derive from what the file says", () => {
+  expect(parseEnvironment("eu", shortest)).toMatchObject({
+    protect: true,
+    versions: { consul: { url: "https://releases.hashicorp.com/consul/1.20.1/consul_1.20.1_linux_amd64.zip" } },
+    vultr: { enabled: false },
+    tailnet: { tagPrefix: "gvfx-eu", operatorGroup: "group:gvfx-eu-operators" },
+    nomad: {
+      address: "https://100.80.0.1:4646",
+      namespace: "gvfx-eu",
+      rotationFile: "environments/eu.rotation.json",
+      authorityFile: "environments/eu.ca.pem",
+    },
+    consul: { address: "http://100.80.0.2:8500" },
+    images: { backend: "registry.gold.test/tv-goldviewfx-backend" },
+    tuning: { api: { CORS_ORIGIN: "http://gvfx-frontend.service.eu.consul:3000" } },
+    dataPlane: { node: "a", initializeEmptyVolumes: false },
+    backend: { kind: "local", folder: ".gvfx/state/eu" },
+    legacy: { convexUrl: "http://100.80.0.9:3210" },
+    dataMove: { convexUrl: "http://gvfx-convex.service.eu.consul:3210" },
+  });
+});
+
+test("no default switches a feature on, or consents to anything", () => {
+  const { vault, metrics, nomad, dataMove, dataPlane } = withDefaults(shortest);
+  expect([vault, metrics, nomad.adopt, dataMove.timescale, dataMove.app, dataPlane.backup.s3]).toEqual(
+    Array(6).fill(undefined),
+  );
+  expect(withDefaults({ ...shortest, metrics: {} }).metrics).toEqual({ port: 9090, keep: "30d" });
+});
+
+test("a written group gets its required fields, and a map or a list stays as written", () => {
+  const { resources, tuning, markets } = withDefaults({
+    ...shortest,
+    resources: { api: { memory: "3GiB" } },
+    tuning: { worker: {} },
+    markets: { crypto: ["BTC-USDT"] },
+  });
+  expect(resources.api).toEqual({ cpuMhz: 1000, memory: "3GiB" });
+  expect(resources.worker).toEqual({ cpuMhz: 1000, memory: "1GiB", memoryMax: "2GiB" });
+  expect(tuning.worker).toEqual({});
+  expect(markets.crypto).toEqual(["BTC-USDT"]);
+});
+
+test("a variant gets only its own defaults", () => {
+  const backend = { kind: "hcp", organization: "o", project: "p" } as const;
+  expect(withDefaults({ ...shortest, backend }).backend).toEqual({
+    ...backend,
+    hostname: "app.terraform.io",
+    workspacePrefix: "gvfx-eu",
+  });
+});
+
+test("a wrong field is reported without the defaults that derive from it", () => {
+  expect(errorPaths({ ...shortest, images: undefined })).toEqual(["images.registry.host"]);
+  expect(errorPaths({ ...shortest, name: "E U" })).toEqual(["name"]);
+  expect(errorPaths({ ...shortest, lease: null })).toEqual(["lease"]);
+});
+
+test("a checksum has no default", () => {
+  expect(errorPaths({ ...shortest, versions: undefined })).toEqual(["versions.nomad.sha256", "versions.consul.sha256"]);
+});
+
+test("Vault's address loses its trailing slash", () => {
+  const vault = { address: "https://100.80.0.5:8200/", servers: ["100.80.0.5"], kvMount: "team/kv" };
+  expect(parseEnvironment("eu", { ...shortest, vault }).vault).toMatchObject({
+    address: "https://100.80.0.5:8200",
+    kvMount: "team/kv",
+  });
+});

@@ -1,0 +1,39 @@
+/** Rules for machines and clusters that existed before the platform. */
+import type { Environment } from "../schema";
+import type { Finding } from "./cross-checks";
+
+type Machines = Pick<Environment, "nodes" | "witness">;
+
+export function existingAgentFindings({ nodes, witness, consul }: Machines & Pick<Environment, "consul">): Finding[] {
+  // A witness that Vultr creates has no agent yet.
+  const names = [...nodes, witness].filter(({ tailnetAddress }) => tailnetAddress).map(({ name }) => name);
+  return (consul.existingAgents ?? []).flatMap((name, i) =>
+    names.includes(name)
+      ? []
+      : [
+          {
+            path: `consul.existingAgents[${i}]`,
+            message: `"${name}" is none of the existing machines (${names.join(", ")}), so foundation would install its own agent where you meant to keep yours`,
+            example: names[0],
+          },
+        ],
+  );
+}
+
+export function adoptionFindings({
+  nodes,
+  witness,
+  nomad: { adopt },
+}: Machines & Pick<Environment, "nomad">): Finding[] {
+  return (adopt?.clients ?? []).flatMap((address, i) => {
+    const node = [...nodes, witness].find(({ tailnetAddress }) => tailnetAddress === address);
+    return node
+      ? [
+          {
+            path: `nomad.adopt.clients[${i}]`,
+            message: `${address} is ${node.name}, whose configuration foundation replaces; list only the cluster's other clients`,
+          },
+        ]
+      : [];
+  });
+}
