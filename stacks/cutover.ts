@@ -3,6 +3,7 @@ import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import type { Environment } from "../environments/schema";
+import { migrationSecretVariables } from "../constructs/access/secret-rights";
 import { LegacyLease } from "../constructs/consul/legacy-lease";
 import { consulProvider } from "../constructs/consul/provider";
 import { Evidence } from "../constructs/cutover/evidence";
@@ -34,7 +35,12 @@ export class CutoverStack extends PlatformStack {
     consulProvider(this, environment);
 
     const switches = new CutoverSwitches(this, "switches", { namespace, protect: environment.protect });
-    const operator = new CutoverOperator(this, "operator", { namespace, appNodes });
+    const operator = new CutoverOperator(this, "operator", {
+      namespace,
+      appNodes,
+      secretVariables: migrationSecretVariables(environment),
+      foreignJobs: environment.nomad.adopt !== undefined,
+    });
     const legacyLease = new LegacyLease(this, "legacy-lease", {
       namespace,
       leaseNodes: appNodes,

@@ -22,7 +22,7 @@ export function synthesize(
   const stack = new TerraformStack(Testing.app(), "identities");
   new NomadProvider(stack, "nomad", { address: env.nomad.address });
   new ConsulProvider(stack, "consul", { address: env.consul.address });
-  new VaultProvider(stack, "vault", { address: env.vault.address });
+  new VaultProvider(stack, "vault", { address: env.vault!.address });
   const ready = new TerraformData(stack, "ready");
   const { namespace } = env.nomad;
   const appNodes = env.nodes.map((node) => node.name);
@@ -30,10 +30,10 @@ export function synthesize(
   new NomadAccess(stack, "access", shared);
   new VaultWorkloads(stack, "vault-workloads", {
     ...shared,
-    kvMount: env.vault.kvMount,
-    authPath: env.vault.authPath,
-    raftSnapshots: env.dataPlane.backup.clusterSnapshots.vault.permitted,
-    tokenPeriod: env.vault.tokenPeriod,
+    kvMount: env.vault!.kvMount,
+    authPath: env.vault!.authPath,
+    raftSnapshots: env.dataPlane.backup.clusterSnapshots.vault!.permitted,
+    tokenPeriod: env.vault!.tokenPeriod,
     consulDomain: env.consul.domain,
   });
   new ConsulWorkloads(stack, "consul-workloads", {

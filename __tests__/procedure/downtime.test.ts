@@ -47,7 +47,7 @@ test("a restart with new secrets declares it neither for the API nor for a backu
   restarter.runNow = record;
   await rotateSecrets(["BINGX_API_KEY", "BACKUP_KEY"], {
     env: environment,
-    vault: new KeyValueDouble().fill("ab".repeat(32)),
+    store: new KeyValueDouble().fill("ab".repeat(32)).store,
     restarter,
     given: async () => "cd".repeat(32),
     say: () => undefined,

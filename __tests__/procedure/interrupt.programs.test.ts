@@ -19,6 +19,7 @@ import { twoNodes } from "../data/restore/two-nodes";
 import { environment } from "../jobs/worked-example";
 import { DeployerDouble, FileDouble, NomadDouble } from "../keys/rotation/doubles";
 import { JobsDouble } from "../keys/secrets/jobs-double";
+import { VaultSecretStore } from "../../scripts/systems/vault-secret-store";
 import { KeyValueDouble } from "../keys/secrets/vault-double";
 import { FakeWorld as CutoverDouble } from "../migration/cutover/fake-world";
 import { MemoryLedger } from "../migration/cutover/memory-ledger";
@@ -214,7 +215,7 @@ function secrets(): Scenario {
     rotateSecrets(["BINGX_API_KEY"], {
       ...open(),
       env: environment,
-      vault: current.wrap(vault),
+      store: new VaultSecretStore(current.wrap(vault), "gvfx"),
       given: async () => "new",
     });
   return {

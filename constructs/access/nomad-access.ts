@@ -20,19 +20,26 @@ import {
   variableReaderRules,
   type NomadRules,
 } from "./nomad-rules";
+import { secretVariables } from "./secret-rights";
 
 export interface NomadAccessProps {
   /** Name of the platform's namespace. */
   readonly namespace: string;
   /** Refuse to destroy the namespace. */
   readonly protect: boolean;
+  /** Nomad Variables hold the secrets, and the operator manages them. @default false */
+  readonly secretVariables?: boolean;
   /** What must be there before Nomad can be asked: its ACL bootstrap. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
-const ROLES: Readonly<
-  Record<NomadRole, { readonly rules: (namespace: string) => NomadRules; readonly description: string }>
-> = {
+interface Role {
+  /** @param secrets the variables that hold secrets */
+  readonly rules: (namespace: string, secrets: readonly string[]) => NomadRules;
+  readonly description: string;
+}
+
+const ROLES: Readonly<Record<NomadRole, Role>> = {
   deployer: { rules: deployerRules, description: "Deploys jobs, their host volumes and variables" },
   operator: { rules: operatorRules, description: "Day two: deploys, drains, reads logs, restarts, takes snapshots" },
   reader: { rules: readerRules, description: "Reads and plans; submits nothing" },
@@ -106,13 +113,14 @@ export class NomadAccess extends Construct {
     });
   }
 
-  private holder(role: NomadRole, { namespace, dependsOn }: NomadAccessProps): AclToken {
+  private holder(role: NomadRole, props: NomadAccessProps): AclToken {
+    const { namespace, dependsOn } = props;
     const { rules, description } = ROLES[role];
     const name = nomadRole(namespace, role);
     const policy = new AclPolicy(this, `policy-${role}`, {
       name,
       description,
-      rulesHcl: nomadPolicyText(rules(namespace)),
+      rulesHcl: nomadPolicyText(rules(namespace, props.secretVariables ? secretVariables() : [])),
       dependsOn,
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });

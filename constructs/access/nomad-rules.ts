@@ -12,6 +12,7 @@ import {
 import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
 import type { AppService } from "../../contracts/services";
 import { policyText } from "./policy-text";
+import { SECRET_HISTORY } from "./secret-rights";
 
 /** The fine-grained capabilities that the platform grants, of the many that Nomad has. */
 export type NamespaceCapability =
@@ -80,8 +81,9 @@ export function deployerRules(namespace: string): NomadRules {
 /**
  * Day two: the rights of a deployer, and drain, logs, exec, restart, deployments,
  * snapshots. Reads the ledger of a cutover; only the cutover operator writes it.
+ * @param secrets variables that hold secrets. No `destroy`: a missing secret stops the jobs that read it
  */
-export function operatorRules(namespace: string): NomadRules {
+export function operatorRules(namespace: string, secrets: readonly string[] = []): NomadRules {
   const deployer = deployerRules(namespace);
   return {
     ...deployer,
@@ -104,6 +106,8 @@ export function operatorRules(namespace: string): NomadRules {
           path: {
             ...paths(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
             ...paths([LEDGER, BACKUP_STATUS_VARIABLE], ["read"]).path,
+            ...paths(secrets, ["read", "write"]).path,
+            ...paths(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
           },
         },
       },
@@ -132,13 +136,29 @@ export function guardianRules(namespace: string): NomadRules {
   return { namespace: { [namespace]: { capabilities: READ, variables: paths([LEDGER], ["read", "write"]) } } };
 }
 
+export interface MigrationRights {
+  /** Nomad variables with the secrets that the migration reads. @default none */
+  readonly secretVariables?: readonly string[];
+  /** List the jobs of every namespace, to find a worker of the app that is not ours. @default false */
+  readonly foreignJobs?: boolean;
+}
+
 /** For the operator of a cutover: preflight, smoke, the ledger. No `destroy`: ledger entries are never taken back. */
-export function cutoverOperatorRules(namespace: string): NomadRules {
+export function cutoverOperatorRules(
+  namespace: string,
+  { secretVariables: secrets = [], foreignJobs }: MigrationRights = {},
+): NomadRules {
   return {
     namespace: {
+      ...(foreignJobs && { "*": { capabilities: ["list-jobs"] } }),
       [namespace]: {
         capabilities: [...READ, "read-logs"],
-        variables: { path: { ...paths(CATALOG_VARIABLES, ["read"]).path, ...paths([LEDGER], ["read", "write"]).path } },
+        variables: {
+          path: {
+            ...paths([...CATALOG_VARIABLES, ...secrets], ["read"]).path,
+            ...paths([LEDGER], ["read", "write"]).path,
+          },
+        },
       },
     },
     node: { policy: "read" },

@@ -7,10 +7,10 @@ import { AclRole as NomadRole } from "@cdktf/provider-nomad/lib/acl-role";
 import { AclToken as NomadToken } from "@cdktf/provider-nomad/lib/acl-token";
 import { Construct } from "constructs";
 import { consulPolicy, nomadRole } from "../../contracts/identity";
-import { cutoverOperatorRules as nomadRules, nomadPolicyText } from "../access/nomad-rules";
+import { cutoverOperatorRules as nomadRules, nomadPolicyText, type MigrationRights } from "../access/nomad-rules";
 import { consulPolicyText, cutoverOperatorRules as consulRules } from "../consul/consul-rules";
 
-export interface CutoverOperatorProps {
+export interface CutoverOperatorProps extends MigrationRights {
   readonly namespace: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
@@ -30,7 +30,7 @@ export class CutoverOperator extends Construct {
     const nomadPolicy = new NomadPolicy(this, "nomad-policy", {
       name,
       description: DESCRIPTION,
-      rulesHcl: nomadPolicyText(nomadRules(props.namespace)),
+      rulesHcl: nomadPolicyText(nomadRules(props.namespace, props)),
     });
     const role = new NomadRole(this, "nomad-role", {
       name,

@@ -1,10 +1,13 @@
-/** Fills the lab's OpenBao with every secret that a job reads. Values are made here, stay as they are on later runs, and are shown nowhere. */
+/** Fills the lab's secret store with every secret that a job reads. Values are made here, stay as they are on later runs, and are shown nowhere. */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { UnexpectedResponse } from "../systems/http";
 import { derivationOf, generatedValue } from "../keys/secrets/values";
 import type { Endpoint } from "../systems/lab/credentials";
+import { connect } from "../systems/connect";
+import type { SecretStore } from "../systems/secret-store";
 import { VaultClient } from "../systems/vault";
+import { VaultSecretStore } from "../systems/vault-secret-store";
 import { ConsulClient } from "../systems/consul/client";
 
 /** What the doubles ask for although the app does not require it: the exchange wants a key and a signature, the alert sink a token. */
@@ -42,21 +45,24 @@ function valueOf(secret: Secret, env: Environment, made: Readonly<Record<string,
 }
 
 export class LabSecrets {
-  private readonly vault: VaultClient;
+  private readonly store: SecretStore;
 
   /** @param consul with a token that may make tokens: Consul gives its snapshots to one that may write ACLs, and no job has the lab's own */
   constructor(
     private readonly env: Environment,
-    { address, token, caPem }: Endpoint,
+    vault: Endpoint | undefined,
     private readonly consul?: Endpoint,
   ) {
-    this.vault = new VaultClient(address, { ca: caPem }, token);
+    this.store =
+      vault && env.vault
+        ? new VaultSecretStore(new VaultClient(vault.address, { ca: vault.caPem }, vault.token), env.vault.kvMount)
+        : connect(env).secrets("fill the lab's secrets");
   }
 
   /**
    * Writes each path that is not there yet.
    * @returns how many were written
-   * @throws Error when OpenBao or Consul answers otherwise than both should; what was written stays
+   * @throws Error when the store or Consul answers otherwise than both should; what was written stays
    */
   async fill(): Promise<number> {
     const known: Record<string, string> = {};
@@ -68,17 +74,9 @@ export class LabSecrets {
       known[SNAPSHOT_TOKEN.field] = await snapshotToken(this.consul);
     let written = 0;
     for (const [path, data] of labSecrets(this.env, known)) {
-      try {
-        // Check-and-set 0: status 400 means that the secret exists.
-        await this.vault.writeSecret(this.env.vault.kvMount, path, data, undefined);
-        written++;
-      } catch (error) {
-        if (!(error instanceof UnexpectedResponse)) throw error;
-        if (error.status !== 400)
-          throw new Error(
-            `OpenBao answered ${error.status} to writing ${path}: the jobs that read it could not start; see: npm run gvfx -- lab logs openbao`,
-          );
-      }
+      if (await this.store.read(path)) continue;
+      await this.store.write(path, data, undefined);
+      written++;
     }
     return written;
   }
@@ -90,11 +88,9 @@ export class LabSecrets {
     return all;
   }
 
-  /** Undefined when the secret is missing, deleted or unreadable. */
+  /** Undefined when the secret is missing or deleted. */
   private async read(path: string): Promise<Readonly<Record<string, string>> | undefined> {
-    const secret = await this.vault.readSecret(this.env.vault.kvMount, path).catch((error: unknown) => {
-      if (!(error instanceof UnexpectedResponse)) throw error;
-    });
+    const secret = await this.store.read(path);
     return secret && !secret.deleted ? secret.fields : undefined;
   }
 }

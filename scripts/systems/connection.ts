@@ -6,6 +6,7 @@ import { MissingCredential, type Credentials } from "./credentials";
 import type { Variables } from "../command/io";
 import type { TransportOptions } from "./http";
 import type { NomadEndpoint } from "./nomad/api";
+import type { SecretStore } from "./secret-store";
 import type { SshTarget } from "./ssh";
 import type { VaultClient } from "./vault";
 
@@ -48,7 +49,7 @@ export interface ProbeHost extends Party {
 export interface Connection {
   /** With the host keys that are known only once a lab is up. */
   readonly env: Environment;
-  /** The process environment. A secret that is set here overrides Vault. */
+  /** The process environment. A secret that is set here overrides the secret store. */
   readonly variables: Variables;
   /** The credentials that are set, with the rights of a deploy. @throws Error when a variable names a file that cannot be read */
   credentials(): Credentials;
@@ -59,7 +60,13 @@ export interface Connection {
   /** @throws MissingCredential, except for "anybody" */
   consul(): ConsulEndpoint;
   consul(who: "anybody"): Omit<ConsulEndpoint, "token"> & Partial<Pick<ConsulEndpoint, "token">>;
-  /** @param purpose what the token must be good for, in a few words @throws MissingCredential */
+  /**
+   * Vault, or without one Nomad Variables, with the operator's token unless NOMAD_TOKEN names another.
+   * @param purpose what the token must be good for, in a few words
+   * @throws MissingCredential
+   */
+  secrets(purpose: string): SecretStore;
+  /** Vault's own API, for what is not a secret. @throws MissingCredential, or Error when the environment has no Vault */
   vault(purpose: string, transport?: TransportOptions): VaultClient;
   /** @param name of an app node, or "legacy" @throws Error when there is none, or its host key is unknown */
   machine(name: string): SshTarget;

@@ -2,14 +2,13 @@
 import type { RegistryCredentials } from "./registry";
 import type { TailscaleCredentials } from "./tailscale";
 import type { Variables } from "../command/io";
+import type { VaultCredentials } from "./vault-credentials";
 
 /** The operator's credentials; each may be missing. */
-export interface Credentials {
+export interface Credentials extends VaultCredentials {
   readonly consulToken?: string;
-  readonly vaultToken?: string;
   /** PEM of the CA of Consul's certificates. */
   readonly consulCa?: string;
-  readonly vaultCa?: string;
   readonly registryCa?: string;
   readonly tailscale?: TailscaleCredentials;
   readonly vultrKey?: string;
@@ -19,8 +18,12 @@ export interface Credentials {
 /** A request was not sent because a credential is missing. The message names it and its source. */
 export class MissingCredential extends Error {}
 
+/** A server does not accept a token at all, which is as good as having none. */
+export class RejectedToken extends MissingCredential {}
+
 const SECRET_VARIABLES = [
   "CONSUL_HTTP_TOKEN",
+  "NOMAD_TOKEN",
   "VAULT_TOKEN",
   "TAILSCALE_API_KEY",
   "TAILSCALE_OAUTH_CLIENT_SECRET",
@@ -37,22 +40,12 @@ export function withoutCredentials(variables: Variables): Variables {
 }
 
 /**
+ * All but Vault's, which are read only where the environment has a Vault.
  * @param readFile reads a PEM file by its path
  * @throws Error when a variable names a file that cannot be read
  */
 export function readCredentials(variables: Variables, readFile: (path: string) => string): Credentials {
   const set = (name: string): string | undefined => variables[name]?.trim() || undefined;
-  const pem = (name: string): string | undefined => {
-    const path = set(name);
-    if (path === undefined) return undefined;
-    try {
-      return readFile(path);
-    } catch (error) {
-      throw new Error(
-        `${name} names ${path}, which cannot be read (${(error as Error).message}), so no certificate could be checked; correct it or unset it`,
-      );
-    }
-  };
   const clientId = set("TAILSCALE_OAUTH_CLIENT_ID");
   const clientSecret = set("TAILSCALE_OAUTH_CLIENT_SECRET");
   const apiKey = set("TAILSCALE_API_KEY");
@@ -60,14 +53,25 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
   const password = set("REGISTRY_PASSWORD");
   return {
     consulToken: set("CONSUL_HTTP_TOKEN"),
-    vaultToken: set("VAULT_TOKEN"),
-    consulCa: pem("CONSUL_CACERT"),
-    vaultCa: pem("VAULT_CACERT"),
-    registryCa: pem("REGISTRY_CACERT"),
+    consulCa: readCa(variables, "CONSUL_CACERT", readFile),
+    registryCa: readCa(variables, "REGISTRY_CACERT", readFile),
     vultrKey: set("VULTR_API_KEY"),
     ...(apiKey ? { tailscale: { apiKey } } : clientId && clientSecret ? { tailscale: { clientId, clientSecret } } : {}),
     ...(username && password ? { registry: { username, password } } : {}),
   };
+}
+
+/** Reads the PEM at the path in a variable; undefined when it is not set. @throws Error when that fails */
+export function readCa(variables: Variables, name: string, read: (path: string) => string): string | undefined {
+  const path = variables[name]?.trim();
+  if (!path) return undefined;
+  try {
+    return read(path);
+  } catch (error) {
+    throw new Error(
+      `${name} names ${path}, which cannot be read (${(error as Error).message}), so no certificate could be checked; correct it or unset it`,
+    );
+  }
 }
 
 /** What must never be printed. */

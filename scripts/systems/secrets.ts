@@ -1,42 +1,56 @@
 /** Secrets of the catalog, one at a time. */
-import { SECRETS } from "../../contracts/secrets";
+import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
 import { ifCredentialed, type Connection } from "./connection";
-import { UnexpectedResponse, Unreachable } from "./http";
-import { undeleteCommand } from "./vault";
+import { Unreachable } from "./http";
+import { readSecretCommand, SecretDenied, secretLocation, secretStoreName, secretTokenVariable } from "./secret-store";
 
 /**
- * Reads a secret from the variable of the same name, which works while Vault is down, or else from Vault.
+ * Reads a secret from the variable of the same name, which works while the secret store is down, or else from the store.
  * @throws Error that says where it belongs
  */
 export async function readSecretValue(connection: Connection, field: string): Promise<string> {
-  const given = connection.variables[field]?.trim();
+  const { env, variables } = connection;
+  const given = variables[field]?.trim();
   if (given) return given;
-  const home = SECRETS.find((candidate) => candidate.field === field);
-  if (!home) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
-  const { kvMount } = connection.env.vault;
-  const place = `${kvMount}/${home.path}`;
+  const { path, purpose } = findSecret(field);
+  const [name, location, token] = [secretStoreName(env), secretLocation(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
-  const vault = ifCredentialed(() => connection.vault(`read ${place}`));
-  if (!vault)
+  const store = ifCredentialed(() => connection.secrets(`read ${location}`));
+  // With a token, something else is missing, such as the CA: let the connection say what.
+  if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
+  if (!store)
     throw new MissingCredential(
-      `neither ${field} nor VAULT_TOKEN is set; export one of them: ${field}="$(vault kv get -mount=${kvMount} -field=${field} ${home.path})", or a token that may read ${place}`,
+      `neither ${field} nor ${token} is set; export one of them: ${field}="$(${readSecretCommand(env, path, field)})", or a token that may read ${location}`,
     );
   try {
-    const secret = await vault.readSecret(kvMount, home.path);
+    const secret = await store.read(path);
     if (secret?.fields[field]) return secret.fields[field];
-    const undelete = undeleteCommand(kvMount, home.path, secret);
-    if (undelete) throw new Error(`${place}, which holds ${field}, is deleted in Vault.\nFix: ${undelete}`);
+    if (secret?.undelete)
+      throw new Error(`${location}, which holds ${field}, is deleted in ${name}.\nFix: ${secret.undelete}`);
   } catch (error) {
-    if (error instanceof UnexpectedResponse && error.status === 403)
+    if (error instanceof SecretDenied)
       throw new Error(
-        `the token in VAULT_TOKEN may not read ${place}, where ${field} is (${home.purpose}); use one that may, ${otherwise}`,
+        `the token in ${token} may not read ${location}, where ${field} is (${purpose}); use one that may, ${otherwise}`,
       );
     if (error instanceof Unreachable)
       throw new Error(
-        `Vault does not answer (${error.message}), and has ${field} (${home.purpose}); mend Vault, ${otherwise}`,
+        `${field} (${purpose}) cannot be read from ${name}: ${error.message}.\nFix: restore access to it, ${otherwise}`,
       );
     throw error;
   }
-  throw new Error(`Vault has no ${field} in ${place} (${home.purpose}); write it there, ${otherwise}`);
+  throw new Error(`${field} (${purpose}) is not in ${name} at ${location}; write it there, ${otherwise}`);
+}
+
+/** The stored value; undefined when there is none, or no token for the store. @throws SecretDenied */
+export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
+  const { path } = findSecret(field);
+  const store = ifCredentialed(() => connection.secrets(`read ${secretLocation(connection.env, path)}`));
+  return (await store?.read(path))?.fields[field];
+}
+
+function findSecret(field: string): Secret {
+  const secret = SECRETS.find((candidate) => candidate.field === field);
+  if (!secret) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
+  return secret;
 }

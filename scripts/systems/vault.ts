@@ -1,6 +1,7 @@
 /** Client for the HTTP API of Vault and OpenBao. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
+import { RejectedToken } from "./credentials";
 import {
   estimateClockOffset,
   json,
@@ -9,6 +10,7 @@ import {
   UnexpectedResponse,
   type ClockOffset,
   type HttpResponse,
+  type RequestOptions,
   type TransportOptions,
 } from "./http";
 
@@ -32,6 +34,7 @@ export interface VaultToken {
 export interface VaultMount {
   readonly type: string;
   readonly options: Readonly<Record<string, string>>;
+  readonly description?: string;
 }
 
 const healthSchema = z.object({
@@ -44,9 +47,17 @@ const healthSchema = z.object({
 const tokenSchema = z.object({
   data: z.object({ policies: z.array(z.string()), ttl: z.number(), expire_time: z.string().nullable() }),
 });
-const mountsSchema = z.object({
-  data: z.record(z.string(), z.object({ type: z.string(), options: z.record(z.string(), z.string()).nullish() })),
+const mountSchema = z.object({
+  type: z.string(),
+  description: z.string().optional(),
+  options: z
+    .record(z.string(), z.string())
+    .nullish()
+    .transform((options) => options ?? {}),
 });
+const mountsSchema = z.object({ data: z.record(z.string(), mountSchema) });
+const mountOfSchema = z.object({ data: mountSchema.extend({ path: z.string() }) });
+const unversionedSchema = z.object({ data: z.record(z.string(), z.unknown()) });
 const capabilitiesSchema = z.object({ data: z.record(z.string(), z.union([z.array(z.string()), z.unknown()])) });
 
 const secretSchema = z.object({
@@ -69,12 +80,6 @@ export interface VaultSecret {
   readonly destroyed?: boolean;
 }
 
-/** The command that restores a soft-deleted secret; undefined for any other. */
-export function undeleteCommand(mount: string, path: string, secret: VaultSecret | undefined): string | undefined {
-  if (!secret?.deleted || secret.destroyed) return undefined;
-  return `vault kv undelete -mount=${mount} -versions=${secret.version} ${path}`;
-}
-
 /** Statuses of the health endpoint: active, standby, replicas, isolated, uninitialized, sealed, removed. */
 const HEALTH_STATUSES = [200, 429, 472, 473, 474, 501, 503, 530];
 const ISOLATION_REASONS: Readonly<Record<number, string>> = {
@@ -89,6 +94,7 @@ export class VaultClient {
     private readonly address: string,
     private readonly transport: TransportOptions = {},
     private readonly token?: string,
+    private readonly namespace?: string,
   ) {}
 
   /** State of the server that answers. Needs no token. */
@@ -133,6 +139,42 @@ export class VaultClient {
     return this.listMounts("/v1/sys/auth", "Vault's auth methods");
   }
 
+  /** @throws RejectedToken unless Vault lets the token look itself up, which its default policy allows */
+  async requireValidToken(): Promise<void> {
+    if (await this.ownToken()) return;
+    throw new RejectedToken(
+      `Vault at ${this.address} does not accept the token: it has expired, was revoked, or has no rights there.\n` +
+        "Fix: log in again (vault login), or export a valid token",
+    );
+  }
+
+  /**
+   * The mount that contains a path, by the endpoint that the vault CLI uses: any right below the mount suffices.
+   * @returns undefined when there is none, or the token has no right there
+   * @throws RejectedToken
+   */
+  async mountOf(path: string): Promise<(VaultMount & { readonly path: string }) | undefined> {
+    const response = await this.send(`/v1/sys/internal/ui/mounts/${path}`);
+    if (response.status === 403) await this.requireValidToken();
+    if (response.status !== 200) return undefined;
+    const { data } = mountOfSchema.parse(json(response, `Vault's mount of ${path}`));
+    return { ...data, path: data.path.replace(/\/$/, "") };
+  }
+
+  /** The fields at a full path such as `team/kv/app`, in a KV mount of either version; undefined when nothing is there. */
+  async readFields(fullPath: string): Promise<Readonly<Record<string, string>> | undefined> {
+    const mount = await this.mountOf(fullPath);
+    if (!mount) throw new Error(`${this.address} has no mount that contains ${fullPath}, or the token may not read it`);
+    if (mount.options.version === "2")
+      return (await this.readSecret(mount.path, fullPath.slice(mount.path.length + 1)))?.fields;
+    // Reading another engine's path may create a credential.
+    if (mount.type !== "kv" && mount.type !== "generic")
+      throw new Error(`the mount ${mount.path} of ${this.address} has type ${mount.type}, not kv`);
+    const response = await this.send(`/v1/${fullPath}`);
+    if (response.status === 404) return undefined;
+    return textFields(unversionedSchema.parse(requireJson(response, `Vault's secret ${fullPath}`)).data);
+  }
+
   /**
    * A secret; undefined when nothing is at the path.
    * @throws UnexpectedResponse with status 403 when the token may not read it
@@ -144,11 +186,9 @@ export class VaultClient {
     if (deleted) return { fields: {}, ...deleted.data.metadata, deleted: true };
     if (response.status === 404) return undefined;
     const { data } = secretSchema.parse(requireJson(response, `Vault's secret ${path}`));
-    const all = Object.entries(data.data ?? {});
-    const fields = all.filter(([, value]) => typeof value === "string" || typeof value === "number");
     return {
-      fields: Object.fromEntries(fields.map(([name, value]) => [name, String(value)])),
-      otherFields: Object.fromEntries(all.filter(([, value]) => typeof value !== "string")),
+      fields: textFields(data.data ?? {}),
+      otherFields: Object.fromEntries(Object.entries(data.data ?? {}).filter(([, value]) => typeof value !== "string")),
       version: data.metadata.version,
     };
   }
@@ -173,23 +213,37 @@ export class VaultClient {
     const response = await this.send(path);
     if (response.status === 403) return undefined;
     const { data } = mountsSchema.parse(requireJson(response, what));
-    return new Map(
-      Object.entries(data).map(([mount, { type, options }]) => [
-        mount.replace(/\/$/, ""),
-        { type, options: options ?? {} },
-      ]),
-    );
+    return new Map(Object.entries(data).map(([mountPath, mount]) => [mountPath.replace(/\/$/, ""), mount]));
   }
 
-  private send(path: string, body?: unknown): Promise<HttpResponse> {
-    const headers = {
-      "x-vault-request": "true",
-      ...(this.token && path !== "/v1/sys/health" ? { "x-vault-token": this.token } : {}),
-    };
-    return request(this.address.replace(/\/$/, "") + path, {
+  private async send(path: string, body?: unknown): Promise<HttpResponse> {
+    // The health endpoint needs no token, and exists only in the root namespace.
+    const anonymous = path === "/v1/sys/health";
+    const options: RequestOptions = {
       ...this.transport,
-      headers,
+      headers: {
+        "x-vault-request": "true",
+        ...(this.token && !anonymous ? { "x-vault-token": this.token } : {}),
+        ...(this.namespace && !anonymous ? { "x-vault-namespace": this.namespace } : {}),
+      },
       ...(body === undefined ? {} : { method: "POST", body: JSON.stringify(body) }),
-    });
+    };
+    const url = new URL(this.address.replace(/\/+$/, "") + path);
+    const response = await request(url.href, options);
+    if (response.status !== 307 || !response.headers.location) return response;
+    // A standby that does not forward requests redirects them to the active server. Like the vault CLI, follow once.
+    const active = new URL(response.headers.location, url);
+    if (url.protocol === "https:" && active.protocol !== "https:")
+      throw new Error(
+        `Vault at ${this.address} redirects to ${active.origin}, which would expose the token.\n` +
+          "Fix: set api_addr of its servers to https addresses",
+      );
+    return request(active.href, options);
   }
+}
+
+/** String and number fields, as strings. */
+function textFields(data: Readonly<Record<string, unknown>>): Record<string, string> {
+  const fields = Object.entries(data).filter(([, value]) => typeof value === "string" || typeof value === "number");
+  return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));
 }

@@ -97,7 +97,10 @@ describe("Vault", () => {
       connect(
         {
           ...production,
-          vault: { ...production.vault, operatorAddress: `http://127.0.0.1:${(server.address() as AddressInfo).port}` },
+          vault: {
+            ...production.vault!,
+            operatorAddress: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+          },
         },
         { VAULT_TOKEN: token },
       ),

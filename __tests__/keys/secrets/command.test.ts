@@ -22,7 +22,7 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
         variables: {},
         write: (text) => written.push(text),
         logError,
-        vault: () => vault,
+        store: () => vault.store,
         prompt: undefined,
         ...io,
       }),
@@ -175,10 +175,8 @@ describe("put", () => {
 
   test("takes it from another Vault, by the same field name or another", async () => {
     const otherVault = () => ({
-      readSecret: async (mount: string, path: string) =>
-        mount === "secret" && path === "trading/bingx"
-          ? { fields: { BINGX_API_KEY: "from-another-vault", key: "by-another-name" }, version: 3 }
-          : undefined,
+      readFields: async (path: string) =>
+        path === "secret/trading/bingx" ? { BINGX_API_KEY: "from-another-vault", key: "by-another-name" } : undefined,
     });
     await put(["BINGX_API_KEY", "--from-vault", "https://other.example.com", "--from", "secret/trading/bingx"], {
       otherVault,

@@ -5,6 +5,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { SECRETS } from "../../../contracts/secrets";
 import { fillSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
 import { VaultClient } from "../../../scripts/systems/vault";
+import { VaultSecretStore } from "../../../scripts/systems/vault-secret-store";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -13,16 +14,17 @@ describeUnless(
   spawnSync("vault", ["version"]).status === 0 ? undefined : "vault is not on PATH",
   "a deleted secret",
   () => {
-    const env = { ...environment, vault: { ...environment.vault, kvMount: "secret" } };
+    const env = { ...environment, vault: { ...environment.vault!, kvMount: "secret" } };
     let server: ChildProcess;
     let address: string;
     const client = () => new VaultClient(address, {}, "root");
+    const store = () => new VaultSecretStore(client(), "secret");
     const shell = (line: string) =>
       execSync(line, { env: { ...process.env, VAULT_ADDR: address, VAULT_TOKEN: "root" } });
-    const init = () => fillSecrets(env, client(), async () => undefined);
+    const init = () => fillSecrets(env, store(), async () => undefined);
     const backup = async () => (await client().readSecret("secret", "ops/backup"))!;
     const put = (field: string) =>
-      putSecrets(env, client(), new Map([[SECRETS.find((s) => s.field === field)!, "given"]]));
+      putSecrets(env, store(), new Map([[SECRETS.find((s) => s.field === field)!, "given"]]));
 
     beforeAll(async () => {
       const probe = createServer().listen(0, "127.0.0.1");

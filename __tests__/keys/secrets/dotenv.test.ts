@@ -27,7 +27,7 @@ async function init(content: string | Buffer, scene?: string) {
       variables: {},
       write: () => written.push("‹as gvfx secrets check›"),
       logError: (text) => complained.push(text),
-      vault: () => vault,
+      store: () => vault.store,
       prompt: undefined,
     }),
     ["init", "--dotenv", file],

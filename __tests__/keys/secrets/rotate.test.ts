@@ -44,7 +44,7 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
         variables: withConsul(),
         write: (text) => written.push(text),
         logError,
-        vault: () => vault,
+        store: () => vault.store,
         restarter: () => jobs,
         prompt: undefined,
         ...io,

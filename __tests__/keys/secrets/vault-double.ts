@@ -1,15 +1,20 @@
 import { SECRETS } from "../../../contracts/secrets";
 import { UnexpectedResponse } from "../../../scripts/systems/http";
 import type { VaultSecret } from "../../../scripts/systems/vault";
-import type { KeyValue } from "../../../scripts/keys/secrets/state";
+import { VaultSecretStore, type KeyValueClient } from "../../../scripts/systems/vault-secret-store";
 
 /** A double of a key-value engine, version 2: versions, check-and-set, and paths that a token may not read or write. */
-export class KeyValueDouble implements KeyValue {
+export class KeyValueDouble implements KeyValueClient {
+  readonly store = new VaultSecretStore(this, "gvfx");
   readonly paths = new Map<string, VaultSecret>();
   readonly writes: string[] = [];
   readonly unreadable = new Set<string>();
   /** Another client writes between a read and a write of this path. */
   racedAt: string | undefined;
+
+  async mountOf(path: string): ReturnType<KeyValueClient["mountOf"]> {
+    return { path, type: "kv", options: { version: "2" } };
+  }
 
   async readSecret(_mount: string, path: string): Promise<VaultSecret | undefined> {
     if (this.unreadable.has(path)) throw new UnexpectedResponse(403, `Vault's secret ${path}`);

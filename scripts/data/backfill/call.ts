@@ -129,7 +129,7 @@ async function settle(
 function refusal(address: string, status: number, reason: string): string {
   const what = `the app's api at ${address} refuses a backfill (${status}${reason ? `: ${reason}` : ""})`;
   if (status === 401)
-    return `${what}: API_TOKEN is not the token that it runs with; export the one in Vault's app/api-token`;
+    return `${what}: API_TOKEN is not the token that it runs with; export the one in the secret store's app/api-token`;
   if (status === 403)
     return `${what}: the caller is not an operator there. Export API_TOKEN, which gives that role; without a token, give the actor "gvfx" the role operator`;
   return `${what}: it has no such route; check that this is the app's api, and not another process on that port`;

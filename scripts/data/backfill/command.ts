@@ -213,8 +213,9 @@ const FOLLOWED =
   "Interrupted. A call that was sent goes on in the app; repeat this command, and it follows that call and goes on from there.";
 
 const CREDENTIALS = `
-Reads API_TOKEN (of Vault's app/api-token) for the api, and for the tables that the app's own functions cannot list the
-admin key of Convex: by VAULT_TOKEN and VAULT_CACERT, for legacy LEGACY_CONVEX_ADMIN_KEY. The lab (GVFX_ENV=lab) needs none.`;
+Reads API_TOKEN (secret app/api-token) for the api, and for the tables that the app's own functions cannot list the
+admin key of Convex: by NOMAD_TOKEN (the cutover operator's suffices), or with Vault by VAULT_TOKEN and VAULT_CACERT;
+for legacy LEGACY_CONVEX_ADMIN_KEY. The lab (GVFX_ENV=lab) needs none.`;
 const BACKFILL_HELP = `${CREDENTIALS}
 
 Safe to interrupt and to repeat: it goes on where it was. A call whose answer is lost is followed in the app's own records.

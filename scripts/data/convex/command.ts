@@ -10,6 +10,7 @@ import { withClaim, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { SIDES, type Side } from "../../systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
+import { secretStoreName } from "../../systems/secret-store";
 import { adminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
 import { validateFileAgainst } from "./against-file";
 import { ConvexFailure } from "../../systems/convex/api";
@@ -22,7 +23,7 @@ import { dataFolder, openSide, type ConvexDependencies } from "./sides";
 import { textAgainst, textContents, textProblems, textSnapshot } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
-  /** @default Vault's */
+  /** @default the secret store's */
   readonly keys?: (connection: Connection) => AdminKeyStore;
 }
 
@@ -191,14 +192,14 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
 
   const adminKey = new Command("admin-key")
     .description(
-      "make the Convex admin key from the instance secret in Vault, say whether it is accepted, and keep it in Vault",
+      "make the Convex admin key from the instance secret, say whether it is accepted, and keep it in the secret store",
     )
     .addOption(
       new Option("--side <side>", "whose Convex; legacy's key is taken from its host, never stored")
         .choices(SIDES)
         .default("nomad"),
     )
-    .option("--store", "write it to Vault, so its readers need no access to the instance secret", false)
+    .option("--store", "write it to the secret store, so its readers need no access to the instance secret", false)
     .option("--show", "print it on standard output; without this it is never shown", false)
     .addHelpText(
       "after",
@@ -207,21 +208,22 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     .action(
       run(async (task, { side: of, store, show }: AdminKeyFlags) => {
         const { connection, say, logError, write } = task;
+        const storeName = secretStoreName(task.env);
         if (of === "legacy" && store)
           throw new Error(
-            "legacy's key is not kept in Vault: it is made on its host (legacy.commands.convexAdminKey), or given in LEGACY_CONVEX_ADMIN_KEY; leave --store out",
+            "legacy's key is not kept in the secret store: it is made on its host (legacy.commands.convexAdminKey), or given in LEGACY_CONVEX_ADMIN_KEY; leave --store out",
           );
         const found = of === "nomad" ? await keys(connection).read() : undefined;
         const access = await open(connection, of);
         const key = found?.key ?? (await access.adminKey());
         if (store && found && !found.stored) {
           await keys(connection).store(key);
-          say(`The admin key is stored in Vault now, at ${keys(connection).path}.`);
+          say(`The admin key is stored in ${storeName} now, at ${keys(connection).path}.`);
         } else if (found)
           say(
             found.stored
-              ? `The admin key is the one stored in Vault, at ${keys(connection).path}${found.issued ? `, issued ${found.issued.toISOString()}` : ""}.`
-              : "The admin key was computed from INSTANCE_SECRET. It is not stored in Vault; --store does that.",
+              ? `The admin key is the one stored in ${storeName}, at ${keys(connection).path}${found.issued ? `, issued ${found.issued.toISOString()}` : ""}.`
+              : `The admin key was computed from INSTANCE_SECRET. It is not stored in ${storeName}; --store does that.`,
           );
         if (show) write(key);
         const { instance } = await openSide(connection, of, {
@@ -237,7 +239,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
           logError(
             `Convex of ${of} at ${access.address} refuses the ${whose}: ` +
               `it runs with another name or secret than the key was made from` +
-              (of === "nomad" ? "; deploy it with the secret that is in Vault" : ""),
+              (of === "nomad" ? `; deploy it with the secret that is in ${storeName}` : ""),
           );
           return EXIT.failed;
         }
@@ -258,8 +260,8 @@ function textRuns({ closed, withoutId }: ClosedRuns): string {
 }
 
 const CREDENTIALS = `
-Nomad's admin key is made from Vault: VAULT_TOKEN, and VAULT_CACERT (PEM file) if Vault's certificate has a private
-authority. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or what legacy.commands.convexAdminKey prints on its host by ssh.
+Nomad's admin key comes from the secret store: by NOMAD_TOKEN (the cutover operator's reads it, the operator's also stores
+it), or with Vault by VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or what legacy.commands.convexAdminKey prints on its host by ssh.
 The lab (GVFX_ENV=lab) needs none: its credentials are in its states.`;
 
 const IMPORT_NOTES = `

@@ -153,6 +153,7 @@ const RESTORE_HELP = `
 Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. docs/restore.md is the runbook.`;
 
 const CREDENTIALS = `
-Reads VAULT_TOKEN and VAULT_CACERT for the backups' key; without Vault: BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
+Reads the backups' key from the secret store, by NOMAD_TOKEN (the operator's), or with Vault by VAULT_TOKEN and
+VAULT_CACERT. While the store is down, export BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
 (for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). In place: NOMAD_TOKEN and NOMAD_CACERT.
 The lab (GVFX_ENV=lab) needs none: its credentials are in its states.`;

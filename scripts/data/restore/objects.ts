@@ -16,7 +16,7 @@ export interface ObjectLoad {
   /** Folder into which all objects are read back; made. */
   readonly readBack: string;
   readonly buckets: readonly string[];
-  /** MinIO's administrator, from Vault: the job starts it on this volume with the same. */
+  /** MinIO's administrator, from the secret store: the job starts it on this volume with the same. */
   readonly rootUser: string;
   readonly rootPassword: string;
 }

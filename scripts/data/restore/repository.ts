@@ -11,7 +11,7 @@ import type { RestorePoint } from "./types";
 export interface Repository {
   /** Reference of restic's image. */
   readonly image: string;
-  /** Encrypts the repository; from Vault. */
+  /** Encrypts the repository; from the secret store. */
   readonly key: string;
   /** On this node's disk, below its volumesRoot; or at an S3 address. */
   readonly place:
@@ -57,7 +57,7 @@ until problem=$(restic cat config 2>&1 >/dev/null); do
   case $problem in
     *"already locked"*) [ "$waited" -lt ${LOCK_SECONDS} ] || { lock=--no-lock; break; } ;;
     *"read-only file system"* | *"ermission denied"*) lock=--no-lock; break ;;
-    *"wrong password"* | *"no key found"*) fail "the key in Vault (ops/backup, BACKUP_KEY) does not open this repository: it was made with another one; take the key of that time: the version history of ops/backup in Vault has it" ;;
+    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was made with another one; take the key of that time: the history of ops/backup has it (docs/secrets.md)" ;;
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;
   esac
   sleep 5

@@ -54,7 +54,9 @@ export function envFile(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)
     .map(([name, value]) => {
       if (/[\r\n]/.test(value))
-        throw new Error(`${name} has a line end in it, which no container can be given; correct it in Vault`);
+        throw new Error(
+          `${name} has a line end in it, which no container can be given; correct it in the secret store`,
+        );
       return `${name}=${value}\n`;
     })
     .join("");

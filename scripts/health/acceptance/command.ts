@@ -111,7 +111,8 @@ function readBaseline(file: string): Baseline | undefined {
 }
 
 const HELP = `
-Reads API_TOKEN (Vault's app/api-token), and for whether a worker runs CONSUL_HTTP_TOKEN and CONSUL_CACERT. The lab
+Reads API_TOKEN, by default from the secret store: by NOMAD_TOKEN (the cutover operator's suffices), or with Vault by
+VAULT_TOKEN. Reads for whether a worker runs CONSUL_HTTP_TOKEN and CONSUL_CACERT. The lab
 (GVFX_ENV=lab) needs none. Only reads. Writes a report below .gvfx/<environment>/acceptance.
 Exit status: 0 when all passed, 1 when any failed, 3 when none failed but some are inconclusive, 2 when it could not be
 asked, 130 when interrupted.`;

@@ -265,7 +265,7 @@ function refused(answers: readonly (readonly [string, number])[]): Outcome {
     ? pass("401")
     : fail(
         `${open.map(([path, status]) => `${path} answered ${status}`).join(", ")} without a token: anyone who reaches the gateway could trade`,
-        "deploy the API with API_TOKEN (Vault's app/api-token)",
+        "deploy the API with API_TOKEN (secret app/api-token)",
       );
 }
 

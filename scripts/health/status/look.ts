@@ -19,7 +19,8 @@ export interface PlatformSources {
   readonly nomad: () => NomadClient;
   /** Each of them may answer. */
   readonly consul: () => readonly ConsulClient[];
-  readonly vault: () => VaultClient;
+  /** Absent in an environment without Vault. */
+  readonly vault?: () => VaultClient;
   readonly lease: () => LeaseSources;
   /** Workers without the lease. */
   readonly unleased: SeeUnleased;
@@ -30,14 +31,15 @@ export interface PlatformSources {
 }
 
 export async function lookAtPlatform(sources: PlatformSources): Promise<PlatformSeen> {
+  const { vault: openVault } = sources;
   const [nomad, consul, vault, gateways, lease] = await Promise.all([
     seen(() => nomadState(sources.nomad(), sources.expected.jobs)),
     consulSeen(sources.consul),
-    seen(async () => sources.vault().health()),
+    openVault && seen(async () => openVault().health()),
     Promise.all(sources.gateways.map(gatewaySeen)),
     seen(async () => assessLease(await readLease(sources.lease(), sources.unleased), sources.leaseCommands)),
   ]);
-  return { nomad, consul, vault, gateways, lease, expected: sources.expected };
+  return { nomad, consul, ...(vault && { vault }), gateways, lease, expected: sources.expected };
 }
 
 export async function seen<T>(ask: () => Promise<T>): Promise<Seen<T>> {

@@ -34,7 +34,8 @@ export interface PlatformSeen {
     readonly servers: readonly { readonly name: string; readonly healthy: boolean }[] | undefined;
     readonly failingAllocations: ReadonlySet<string>;
   }>;
-  readonly vault: Seen<{ readonly initialized: boolean; readonly sealed: boolean }>;
+  /** Absent in an environment without Vault. */
+  readonly vault?: Seen<{ readonly initialized: boolean; readonly sealed: boolean }>;
   /** The API through each node's gateway: what a client gets, which may differ from what Nomad and Consul say. */
   readonly gateways: readonly { readonly node: string; readonly problem: string | undefined }[];
   /** Who may run the worker, and who does. */
@@ -231,6 +232,7 @@ function consulProblems({ consul, expected }: PlatformSeen, help: CommandHints):
 }
 
 function vaultProblems({ vault }: PlatformSeen, { vault: look, sealed, deploy, vaultName }: CommandHints): Problem[] {
+  if (!vault) return [];
   if ("error" in vault) return silent(vaultName, vault, look);
   if (!vault.value.initialized) return [{ what: `${vaultName} is not initialised`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];

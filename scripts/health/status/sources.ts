@@ -14,6 +14,7 @@ const BOUNDS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.
 
 export function platformSources(connection: Connection): PlatformSources {
   const { env } = connection;
+  const { vault } = env;
   return {
     nomad() {
       const endpoint = connection.nomad("reader");
@@ -24,11 +25,10 @@ export function platformSources(connection: Connection): PlatformSources {
       return addresses.map((address) => new ConsulClient(address, { ...transport, ...BOUNDS }, token));
     },
     // Vault's health needs no token.
-    vault: () =>
-      new VaultClient(env.vault.operatorAddress ?? env.vault.address, {
-        ca: connection.credentials().vaultCa,
-        ...BOUNDS,
-      }),
+    vault:
+      vault &&
+      (() =>
+        new VaultClient(vault.operatorAddress ?? vault.address, { ca: connection.credentials().vaultCa, ...BOUNDS })),
     lease: () => leaseAccess(connection).sources,
     unleased: () => unleasedWorkers(connection),
     gateways: env.nodes.map((node) => {

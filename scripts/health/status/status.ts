@@ -1,9 +1,12 @@
 /** All that `gvfx status` says of an environment. */
+import { ProblemError } from "../../../contracts/problem";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { ifCredentialed, type Connection, type CommandHints } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
+import { adminKeyStore } from "../../systems/convex/admin-key-store";
+import { MissingCredential } from "../../systems/credentials";
 import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
 import { lookAtPlatform, seen } from "./look";
 import { backupAge, certificateEnds, certificateName, feedAges } from "./moments";
@@ -32,7 +35,8 @@ export interface PlatformStatus extends PlatformSeen {
   readonly problems: readonly Problem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
-  readonly vaultName: string;
+  /** Absent in an environment without Vault. */
+  readonly vaultName?: string;
 }
 
 /** @throws Error when a variable names a file that cannot be read */
@@ -53,8 +57,19 @@ export async function platformStatus(connection: Connection): Promise<PlatformSt
 /** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
 async function feedsOf(connection: Connection, { lease }: PlatformSeen, help: CommandHints): Promise<Age[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
-  connection.vault("read Convex's admin key, which shows the feeds' ages");
+  await requireAdminKey(connection);
   return feedAges(connection.env, backfillAccess(connection, "nomad").data, help);
+}
+
+/** The reader's token may read no secret. That leaves the feeds unchecked, and is no fault of the platform. */
+async function requireAdminKey(connection: Connection): Promise<void> {
+  connection.secrets("read Convex's admin key, which shows the feeds' ages");
+  try {
+    await adminKeyStore(connection).read();
+  } catch (error) {
+    if (connection.env.vault || !(error instanceof ProblemError && error.id === "secret-denied")) throw error;
+    throw new MissingCredential(`the feeds' ages need Convex's admin key: ${error.message}`);
+  }
 }
 
 /** Nomad's API on each node. */
@@ -92,7 +107,7 @@ export function assembled(
   const parts: readonly Seen<unknown>[] = [
     platform.nomad,
     platform.consul,
-    platform.vault,
+    ...(platform.vault ? [platform.vault] : []),
     platform.lease,
     feeds,
     backup,
@@ -126,6 +141,6 @@ export function assembled(
       ...endProblems(known(ends), at),
     ],
     unasked: [...new Set(unasked)],
-    vaultName: help.vaultName,
+    ...(platform.vault && { vaultName: help.vaultName }),
   };
 }

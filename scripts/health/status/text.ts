@@ -4,7 +4,7 @@ import type { LeaseStatus } from "../../worker/assess";
 import { alarmOf } from "../../worker/text";
 import { span, type Age, type End, type JobStatus, type PlatformSeen, type Problem } from "./report";
 
-export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformSeen, vaultName: string): string[] {
+export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformSeen, vaultName = "Vault"): string[] {
   return [
     "Cluster",
     ...formatTable([
@@ -23,7 +23,7 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
                 : []),
             ].join("; "),
       ],
-      [vaultName, "error" in vault ? silence(vault) : vault.value.sealed ? "sealed" : "unsealed"],
+      ...(vault ? [[vaultName, "error" in vault ? silence(vault) : vault.value.sealed ? "sealed" : "unsealed"]] : []),
       [
         "Nomad",
         "error" in nomad

@@ -194,4 +194,4 @@ consul-agents     the Consul tokens of every node's agents
 deployer, operator, reader, guardian, cutover-operator, legacy-lease: their ACL tokens; the old ones stop working
 
 Deploys foundation (or cutover) with Terraform, with the credentials that a deploy needs. After an interruption,
-the same command continues. Secrets that jobs read from Vault are rotated by gvfx secrets rotate.`;
+the same command continues. Secrets that jobs read are rotated by gvfx secrets rotate.`;

@@ -1,5 +1,5 @@
 /** The environment's files that a rotation keeps: which generations are in use, and the authority. */
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
@@ -12,10 +12,7 @@ export function rotationFile({ nomad: { rotationFile: path } }: Environment): Ro
   return {
     path,
     read: () => (existsSync(path) ? parseRotation(readText(path), path) : FIRST_GENERATIONS),
-    write(rotation) {
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, `${JSON.stringify(rotation, null, 2)}\n`);
-    },
+    write: (rotation) => writeAtomically(path, `${JSON.stringify(rotation, null, 2)}\n`),
   };
 }
 
@@ -30,9 +27,16 @@ export async function writeCaFile(
       `foundation has no output nomad-ca, and nothing was written; deploy it first: ${gvfxFor(name)} deploy foundation`,
     );
   if (existsSync(authorityFile) && pemOf(readText(authorityFile)) === pemOf(pem)) return false;
-  mkdirSync(dirname(authorityFile), { recursive: true });
-  writeFileSync(authorityFile, pem);
+  writeAtomically(authorityFile, pem);
   return true;
+}
+
+/** A killed command must not leave half a file, which every later synth would refuse. */
+function writeAtomically(path: string, text: string): void {
+  const temporary = `${path}.${process.pid}.tmp`;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(temporary, text);
+  renameSync(temporary, path);
 }
 
 /** Whether the file is in use, and holds something else than what is deployed. */

@@ -1,4 +1,4 @@
-/** `gvfx secrets`: what Vault must hold is made, asked for, and looked at. No value is ever printed. */
+/** `gvfx secrets`: what the secret store must hold is made, asked for, and looked at. No value is ever printed. */
 import { Command } from "commander";
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
@@ -6,46 +6,44 @@ import { createActionFactory, type CommandContext } from "../../systems/command-
 import type { CommandIo } from "../../command/io";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
-import { isGivenByFile, mustLack, readDotenv, secretsIn } from "./dotenv";
-import { fillSecrets, putSecrets } from "./fill";
-import { GivenValues, nameOfFile, type GivenDependencies, type Ways } from "./given";
+import { secretLocation, type SecretStore } from "../../systems/secret-store";
+import { putSecrets } from "./fill";
+import { GivenValues, type GivenDependencies, type Ways } from "./given";
+import { initSecrets, readSecretInput } from "./init";
 import { operatorRestarter } from "./restarter";
 import type { Restarter } from "./rotate";
 import { registerRestart, registerRotate } from "./rotate-command";
-import { readPaths, stateOf, type KeyValue } from "./state";
+import { readPaths, stateOf, type SecretsState } from "./state";
 import { exitCodeOf, stateText } from "./text";
 
 export interface SecretsDependencies extends Omit<CommandIo, "readFile">, GivenDependencies {
-  /** @default the environment's Vault */
-  readonly vault?: (connection: Connection) => KeyValue;
+  /** @default the environment's */
+  readonly store?: (connection: Connection) => SecretStore;
   /** @default Nomad's API and Consul's checks */
   readonly restarter?: (connection: Connection) => Restarter;
 }
 
 export function secretsCommand(environment: () => Environment, io: SecretsDependencies = {}): Command {
   const given = new GivenValues(io, io.variables ?? process.env);
-  const {
-    vault: vaultOf = (connection) => connection.vault(`read, create and update ${connection.env.vault.kvMount}/*`),
-    restarter = operatorRestarter,
-  } = io;
+  const { store: storeOf = openStore, restarter = operatorRestarter } = io;
   const run = createActionFactory(environment, io);
-  const look = async ({ env, printResult }: CommandContext, vault: KeyValue): Promise<number> => {
-    const state = stateOf(env, await readPaths(env, vault));
+  const report = ({ env, printResult }: CommandContext, state: SecretsState): number => {
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
       ...{ field, path, readers, origin },
       ...rest,
     }));
     printResult({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
-      stateText(env.vault.kvMount, state),
+      stateText(env, state),
     );
     return exitCodeOf(state);
   };
 
   const command = new Command("secrets")
-    .description("what Vault must hold: looked at, made, asked for; no value is ever printed")
+    .description("check, create and rotate the secrets in Nomad Variables or Vault; no value is ever printed")
     .addHelpText(
       "after",
-      "\nAsks Vault by VAULT_TOKEN, and VAULT_CACERT where its certificate is of an own authority.",
+      "\nWithout Vault: NOMAD_TOKEN (the operator's; by default from a local Terraform state).\n" +
+        "With Vault: VAULT_TOKEN or ~/.vault-token, VAULT_NAMESPACE, and VAULT_CACERT or VAULT_CAPATH for a private CA.",
     );
 
   command
@@ -56,13 +54,11 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       "after",
       "\nExit status: 0 when everything that is required is there, 1 when something is not, 2 when it could not be looked at.",
     )
-    .action(run((task) => look(task, vaultOf(task.connection))));
+    .action(run(async (task) => report(task, stateOf(task.env, await readPaths(storeOf(task.connection))))));
 
   command
     .command("init")
-    .description(
-      "make what is missing and can be made, ask for the rest, and write it to Vault; what is there stays as it is",
-    )
+    .description("make what is missing and can be made, ask for the rest, and store it; what is there stays as it is")
     // Not --env-file: Node 20 takes that one for its own wherever it stands, and would read the file into this process's variables.
     .option(
       "--dotenv <path>",
@@ -75,30 +71,8 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .action(
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
         const { env, connection, logError } = task;
-        const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
-        const file = nameOfFile(dotenv ?? "");
-        const inFile = read ? secretsIn(read, file, logError) : new Map<string, string>();
-        const vault = vaultOf(connection);
-        const { written, emptyPaths } = await fillSecrets(env, vault, async (secret, needed) => {
-          const { field, purpose, origin } = secret;
-          if (inFile.has(field)) return inFile.get(field);
-          if (read && origin === "generated" && isGivenByFile(secret)) mustLack(read, file, field);
-          if (!given.prompt || !needed || origin === "generated") return undefined;
-          const value = (await given.prompt(`${field} (${purpose}), or nothing to leave it out:`)).trim();
-          return value === "" ? undefined : value;
-        });
-        const [taken, others] = [true, false].map((from) => written.filter((field) => inFile.has(field) === from));
-        if (taken.length > 0) logError(`written, from ${file}: ${taken.join(", ")}`);
-        if (others.length > 0) logError(`written: ${others.join(", ")}`);
-        const kept = [...inFile.keys()].filter((field) => !written.includes(field));
-        if (kept.length > 0)
-          logError(`not written, since they are in Vault already, or this token may not look: ${kept.join(", ")}`);
-        if (emptyPaths.length > 0) logError(`made empty, so no job waits for them: ${emptyPaths.join(", ")}`);
-        if (written.includes("BACKUP_KEY"))
-          logError(
-            "BACKUP_KEY encrypts every backup, and is in Vault alone: keep a copy somewhere else, or the backups are lost with Vault",
-          );
-        return look(task, vault);
+        const input = readSecretInput(given, dotenv, logError);
+        return report(task, await initSecrets(env, storeOf(connection), input, logError));
       }),
     );
 
@@ -109,11 +83,11 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .option("--file <path>", "its content, without a line break at its end; - is standard input")
     .option(
       "--from-vault <address>",
-      "take it from another Vault, by SOURCE_VAULT_TOKEN (and SOURCE_VAULT_CACERT); with --from",
+      "take it from another Vault, by SOURCE_VAULT_TOKEN (and SOURCE_VAULT_CACERT, SOURCE_VAULT_NAMESPACE); with --from",
     )
     .option(
       "--from <mount/path#field>",
-      "where it is there, in a key-value engine of version 2; the field is this one's name when none is named",
+      "where it is there, in a KV mount of version 1 or 2; the field is this one's name when none is named",
     )
     .option("--overwrite", "replace a value that is there", false)
     .addHelpText(
@@ -123,28 +97,32 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .action(
       run(async ({ env, connection, logError }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
         const secret = secretOf(field);
-        const vault = vaultOf(connection);
-        const { secrets, deletedPaths } = stateOf(env, await readPaths(env, vault));
+        const store = storeOf(connection);
+        const { secrets, deletedPaths } = stateOf(env, await readPaths(store));
         const { state } = secrets.find((one) => one.secret.field === field)!;
         if (state === "present" && !flags.overwrite)
           throw new Error(
-            `${field} is in ${env.vault.kvMount}/${secret.path} already, and was left as it is; --overwrite replaces it, and its readers (${secret.readers.join(", ") || "an operator's commands"}) have the new one from their next start on`,
+            `${field} is in ${secretLocation(env, secret.path)} already, and was left as it is; --overwrite replaces it, and its readers (${secret.readers.join(", ") || "an operator's commands"}) have the new one from their next start on`,
           );
         const value = await given.value(field, flags);
-        const written = await putSecrets(env, vault, new Map([[secret, value]]));
+        const written = await putSecrets(env, store, new Map([[secret, value]]));
         logError(`written: ${written.join(", ")}`);
         if (deletedPaths.has(secret.path))
           logError(
-            `${env.vault.kvMount}/${secret.path} was deleted, so its new version has none of the earlier values.\n` +
+            `${secretLocation(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
               `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
           );
         return EXIT.ok;
       }),
     );
 
-  registerRotate(command, run, { given, vault: vaultOf, restarter });
+  registerRotate(command, run, { given, store: storeOf, restarter });
   registerRestart(command, run, restarter);
   return command;
+}
+
+function openStore(connection: Connection): SecretStore {
+  return connection.secrets(`read, create and update ${secretLocation(connection.env, "*")}`);
 }
 
 function secretOf(field: string): Secret {

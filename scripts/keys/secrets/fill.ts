@@ -1,9 +1,9 @@
-/** Writes missing secrets to Vault: generated ones, and those that an operator gives. Existing ones are never overwritten unasked. */
+/** Writes missing secrets to the secret store: generated ones, and those that an operator gives. Existing ones are never overwritten unasked. */
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { UnexpectedResponse } from "../../systems/http";
-import { readPaths, stateOf, valuesOf, type AtPath, type KeyValue } from "./state";
+import { secretLocation, secretTokenVariable, type SecretStore } from "../../systems/secret-store";
+import { readPaths, stateOf, valuesOf, type AtPath } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
 /** Asks for a secret. @param required whether a job cannot do its work without it @returns undefined when it is left out for now, or made here */
@@ -18,10 +18,10 @@ export interface Filled {
 
 /**
  * Asks for each missing secret that is not derived from others, generates what it can where none is given, and writes each path once.
- * @throws Error when Vault refuses; what was written before stays, and the same command goes on
+ * @throws Error when the store refuses; what was written before stays, and the same command goes on
  */
-export async function fillSecrets(env: Environment, vault: KeyValue, ask: Ask): Promise<Filled> {
-  const paths = await readPaths(env, vault);
+export async function fillSecrets(env: Environment, store: SecretStore, ask: Ask): Promise<Filled> {
+  const paths = await readPaths(store);
   const state = stateOf(env, paths);
   refuseDeleted([...state.deletedPaths]);
   const values: Record<string, string> = { ...valuesOf(paths) };
@@ -44,7 +44,7 @@ export async function fillSecrets(env: Environment, vault: KeyValue, ask: Ask): 
   }
   for (const path of state.missingPaths) if (!fresh.has(path)) fresh.set(path, {});
 
-  for (const [path, fields] of fresh) await write(env, vault, path, fields, paths.get(path));
+  for (const [path, fields] of fresh) await write(env, store, path, fields, paths.get(path));
   const written = new Set([...fresh.values()].flatMap((fields) => Object.keys(fields)));
   return {
     written: SECRETS.flatMap(({ field }) => (written.has(field) ? [field] : [])),
@@ -58,10 +58,10 @@ export async function fillSecrets(env: Environment, vault: KeyValue, ask: Ask): 
  */
 export async function putSecrets(
   env: Environment,
-  vault: KeyValue,
+  store: SecretStore,
   given: ReadonlyMap<Secret, string>,
 ): Promise<readonly string[]> {
-  const paths = await readPaths(env, vault);
+  const paths = await readPaths(store);
   const before = valuesOf(paths);
   const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
   const values = { ...before, ...fresh };
@@ -80,7 +80,7 @@ export async function putSecrets(
           : [],
       ),
     );
-    await write(env, vault, path, fields, paths.get(path));
+    await write(env, store, path, fields, paths.get(path));
   }
   return written.map(({ field }) => field);
 }
@@ -109,31 +109,14 @@ function keptBeside({ field }: Secret, at: AtPath): (readonly [string, string])[
 
 async function write(
   env: Environment,
-  vault: KeyValue,
+  store: SecretStore,
   path: string,
   fields: Readonly<Record<string, string>>,
   before: AtPath,
 ): Promise<void> {
-  const { kvMount } = env.vault;
   if (before === "unreadable")
     throw new Error(
-      `the token in VAULT_TOKEN may not read ${kvMount}/${path}, whose other fields would be lost by a write; use one that may read, create and update it`,
+      `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, whose other fields would be lost by a write; use one that may read, create and update it`,
     );
-  try {
-    await vault.writeSecret(kvMount, path, fields, before);
-  } catch (error) {
-    if (error instanceof UnexpectedResponse && error.status === 403)
-      throw new Error(
-        `the token in VAULT_TOKEN may not write ${kvMount}/${path}; use one that may read, create and update it`,
-        { cause: error },
-      );
-    if (error instanceof UnexpectedResponse && error.status === 404)
-      throw new Error(`Vault has no mount ${kvMount}: deploy foundation first, which makes it`, { cause: error });
-    if (error instanceof UnexpectedResponse && error.status === 400)
-      throw new Error(
-        `${kvMount}/${path} was changed by another client at the same time, so nothing was written there; run the command again`,
-        { cause: error },
-      );
-    throw error;
-  }
+  await store.write(path, fields, before);
 }

@@ -4,14 +4,13 @@ import password from "@inquirer/password";
 import { decoded } from "../../../contracts/text-file";
 import type { Variables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
-import type { KeyValue } from "./state";
 
 export interface GivenDependencies {
   readonly readFile?: (path: string) => string;
   /** All of standard input. By its descriptor: /dev/stdin cannot be opened where it is a socket. */
   readonly readInput?: () => string;
   /** Another Vault, by SOURCE_VAULT_TOKEN. */
-  readonly otherVault?: (address: string) => Pick<KeyValue, "readSecret">;
+  readonly otherVault?: (address: string) => Pick<VaultClient, "readFields">;
   /** Hidden; undefined where nobody can be asked. @default a prompt, where there is a terminal */
   readonly prompt?: ((message: string) => Promise<string>) | undefined;
 }
@@ -26,7 +25,7 @@ export class GivenValues {
   readonly prompt: GivenDependencies["prompt"];
   private readonly readFile: (path: string) => string;
   private readonly readInput: () => string;
-  private readonly otherVault: (address: string) => Pick<KeyValue, "readSecret">;
+  private readonly otherVault: (address: string) => Pick<VaultClient, "readFields">;
 
   constructor(io: GivenDependencies, variables: Variables) {
     this.readFile = io.readFile ?? ((path) => decoded(readFileSync(path)));
@@ -71,14 +70,14 @@ export class GivenValues {
   }
 
   private async fromOther(address: string, place: string, field: string): Promise<string> {
-    const match = /^([^/]+)\/([^#]+)(?:#(.+))?$/.exec(place);
+    const match = /^\/?([^/#]+\/[^#]+)(?:#(.+))?$/.exec(place);
     if (!match)
       throw new Error(
         `"${place}" is no place in a Vault; write <mount>/<path>#<field>, for example secret/goldviewfx#${field}`,
       );
-    const [, mount, path, name = field] = match;
-    const value = (await this.otherVault(address).readSecret(mount, path))?.fields[name];
-    if (value === undefined) throw new Error(`${address} has no ${name} in ${mount}/${path}; nothing was written`);
+    const [, path, name = field] = match;
+    const value = (await this.otherVault(address).readFields(path))?.[name];
+    if (value === undefined) throw new Error(`${address} has no ${name} in ${path}; nothing was written`);
     return value;
   }
 }
@@ -91,5 +90,10 @@ export function nameOfFile(path: string): string {
 function sourceVault(address: string, variables: Variables, readFile: (path: string) => string): VaultClient {
   const [token, ca] = [variables.SOURCE_VAULT_TOKEN?.trim(), variables.SOURCE_VAULT_CACERT?.trim()];
   if (!token) throw new Error(`SOURCE_VAULT_TOKEN is not set: a token of ${address} that may read the secret`);
-  return new VaultClient(address, { ca: ca ? readFile(ca) : undefined }, token);
+  return new VaultClient(
+    address,
+    { ca: ca ? readFile(ca) : undefined },
+    token,
+    variables.SOURCE_VAULT_NAMESPACE?.trim(),
+  );
 }

@@ -6,18 +6,18 @@ import type { ActionFactory } from "../../systems/command-context";
 import { EXIT } from "../../command/exit-codes";
 import { claimOrConfirm, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
+import type { SecretStore } from "../../systems/secret-store";
 import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
 import { nameOfFile, type GivenValues } from "./given";
 import { restartJobs, rotatable, rotateSecrets, type Restarter } from "./rotate";
-import type { KeyValue } from "./state";
 
 export interface RotateSources {
   readonly given: GivenValues;
-  readonly vault: (connection: Connection) => KeyValue;
+  readonly store: (connection: Connection) => SecretStore;
   readonly restarter: (connection: Connection) => Restarter;
 }
 
-export function registerRotate(secrets: Command, run: ActionFactory, { given, vault, restarter }: RotateSources): void {
+export function registerRotate(secrets: Command, run: ActionFactory, { given, store, restarter }: RotateSources): void {
   secrets
     .command("rotate")
     .description(
@@ -29,7 +29,7 @@ export function registerRotate(secrets: Command, run: ActionFactory, { given, va
     .addOption(yesOption())
     .addHelpText(
       "after",
-      `\nWhat a program can make, it makes; the rest it asks for, unseen. Beyond Vault it needs NOMAD_TOKEN (an operator's),\nNOMAD_CACERT and CONSUL_HTTP_TOKEN. While copies with the old and the new value run side by side, callers of the API with\nthe other API_TOKEN are refused; a password of Postgres or MinIO interrupts the data plane for its restart.
+      `\nWhat a program can make, it makes; the rest it asks for, unseen. It needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN\n(the cutover operator's) and, with Vault, VAULT_TOKEN. While copies with the old and the new value run side by side, callers of the API with\nthe other API_TOKEN are refused; a password of Postgres or MinIO interrupts the data plane for its restart.
 An interrupt (Ctrl-C) ends it when the restart under way is done; the command that goes on is said.
 Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrupted} when interrupted.`,
     )
@@ -39,7 +39,7 @@ Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrup
         const values = await givenValues(fields, flags, given, logError);
         const { restarted, scheduled } = await rotateSecrets(fields, {
           env,
-          vault: vault(connection),
+          store: store(connection),
           restarter: restarter(connection),
           given: values,
           say: logError,

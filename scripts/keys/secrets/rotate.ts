@@ -7,8 +7,9 @@ import { pollUntil } from "../../command/poll";
 import { needsDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
+import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
-import { readPaths, stateOf, type KeyValue } from "./state";
+import { readPaths, stateOf } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
 /** A copy of a job that there should be. */
@@ -77,7 +78,7 @@ export interface RestartOptions extends Pick<Procedure, "claim"> {
 
 export interface RotateOptions extends RestartOptions {
   readonly env: Environment;
-  readonly vault: KeyValue;
+  readonly store: SecretStore;
   /** A new value of a secret. @returns undefined when it is to be generated */
   readonly given: (secret: Secret) => Promise<string | undefined>;
 }
@@ -110,16 +111,16 @@ export function rotatable(fields: readonly string[]): readonly Secret[] {
   return [...new Set(fields)].map((field) => SECRETS.find((one) => one.field === field)!);
 }
 
-/** @throws Error if a secret is missing, Vault refuses, or a job is not healthy in time. It names the jobs left for `gvfx secrets restart` */
+/** @throws Error if a secret is missing, the store refuses, or a job is not healthy in time. It names the jobs left for `gvfx secrets restart` */
 export async function rotateSecrets(fields: readonly string[], options: RotateOptions): Promise<Rotated> {
-  const { env, vault, restarter, say } = options;
+  const { env, store, restarter, say } = options;
   const restart = new RollingRestart(options);
   let written: readonly string[] = [];
   let readers: readonly JobName[] = [];
   let backupPending = false;
 
   const write = async (values: Map<Secret, string>): Promise<void> => {
-    written = await putSecrets(env, vault, values);
+    written = await putSecrets(env, store, values);
     say(`written: ${written.join(", ")}`);
     readers = readersOf(
       env,
@@ -153,14 +154,14 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
 /** Checks that the secrets exist and their readers are healthy. @returns the new values */
 async function prepareValues(
   fields: readonly string[],
-  { env, vault, restarter, given }: RotateOptions,
+  { env, store, restarter, given }: RotateOptions,
 ): Promise<Map<Secret, string>> {
   const secrets = rotatable(fields);
-  const state = stateOf(env, await readPaths(env, vault));
+  const state = stateOf(env, await readPaths(store));
   const absent = secrets.filter((secret) => state.secrets.find((one) => one.secret === secret)!.state !== "present");
   if (absent.length > 0)
     throw new Error(
-      `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in Vault yet, or not to be read, ` +
+      `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not to be read, ` +
         `so there is nothing to rotate, and nothing was done: gvfx secrets check`,
     );
   const following = SECRETS.filter(
@@ -269,7 +270,7 @@ class RollingRestart {
     const interrupted = error instanceof Interrupted;
     const advice = interrupted ? "Go on" : `See why: gvfx why ${this.replicas[index].job}; then go on`;
     throw new (interrupted ? Interrupted : Error)(
-      `${error.message}\nThe new values are in Vault. Not yet restarted with them, or not all of their copies: ${left.join(", ")}. ` +
+      `${error.message}\nThe new values are stored. Not yet restarted with them, or not all of their copies: ${left.join(", ")}. ` +
         `${advice}: gvfx secrets restart ${left.join(" ")}`,
       { cause: error },
     );

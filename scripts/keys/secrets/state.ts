@@ -1,10 +1,9 @@
-/** Which secrets are in Vault, and what their absence means for each job. No value leaves this file. */
+/** Which secrets are in the secret store, and what their absence means for each job. No value leaves this file. */
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsToken } from "../../../runtime/guardian/destination.mjs";
-import { UnexpectedResponse } from "../../systems/http";
-import { undeleteCommand, type VaultClient, type VaultSecret } from "../../systems/vault";
+import { SecretDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { derivationOf } from "./values";
 
 /** stale: it follows from another secret that has changed since. unreadable: the token may not look. */
@@ -27,8 +26,6 @@ export interface SecretsState {
   readonly deletedPaths: ReadonlyMap<string, string>;
 }
 
-export type KeyValue = Pick<VaultClient, "readSecret" | "writeSecret">;
-
 /** Optional by the catalog, and needed by what the environment asks for. */
 function neededBy(env: Environment): ReadonlySet<string> {
   const { s3, clusterSnapshots, deadManUrl } = env.dataPlane.backup;
@@ -41,20 +38,20 @@ function neededBy(env: Environment): ReadonlySet<string> {
   ]);
 }
 
-/** A path as Vault has it: undefined where nothing is, "unreadable" where the token may not look. */
-export type AtPath = VaultSecret | undefined | "unreadable";
+/** A path as the store has it: undefined where nothing is, "unreadable" where the token may not look. */
+export type AtPath = StoredSecret | undefined | "unreadable";
 
 const isNothing = (at: AtPath): boolean => at === undefined || (at !== "unreadable" && at.deleted === true);
 
 /** Every path of the catalog. */
-export async function readPaths(env: Environment, vault: KeyValue): Promise<ReadonlyMap<string, AtPath>> {
+export async function readPaths(store: SecretStore): Promise<ReadonlyMap<string, AtPath>> {
   const paths = [...new Set(SECRETS.map(({ path }) => path))].sort();
   const read = await Promise.all(
     paths.map(async (path): Promise<readonly [string, AtPath]> => {
       try {
-        return [path, await vault.readSecret(env.vault.kvMount, path)];
+        return [path, await store.read(path)];
       } catch (error) {
-        if (error instanceof UnexpectedResponse && error.status === 403) return [path, "unreadable"];
+        if (error instanceof SecretDenied) return [path, "unreadable"];
         throw error;
       }
     }),
@@ -83,7 +80,7 @@ export function stateOf(env: Environment, paths: ReadonlyMap<string, AtPath>): S
     jobs: jobsOf(env),
     deletedPaths: new Map(
       [...paths].flatMap(([path, at]) => {
-        const undelete = at !== "unreadable" && undeleteCommand(env.vault.kvMount, path, at);
+        const undelete = at !== "unreadable" && at?.undelete;
         return undelete ? [[path, undelete] as const] : [];
       }),
     ),

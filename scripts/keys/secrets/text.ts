@@ -1,5 +1,6 @@
-/** What Vault lacks, for people; never a value. */
+/** What the secret store lacks, for people; never a value. */
 import { pluralize } from "../../command/format";
+import { secretLocation, secretStoreName, type StoreSettings } from "../../systems/secret-store";
 import { needsOf, type SecretsState, type SecretState } from "./state";
 
 const STATES = {
@@ -25,9 +26,9 @@ function remedy({ secret: { field, path, origin } }: SecretState, { deletedPaths
   return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }
 
-export function stateText(mount: string, state: SecretsState): string {
+export function stateText(env: StoreSettings, state: SecretsState): string {
   const line = (one: SecretState): string =>
-    `    ${one.secret.field.padEnd(24)} ${`${mount}/${one.secret.path}`.padEnd(30)} ${STATES[one.state]}${one.state === "unreadable" ? "" : `: ${remedy(one, state)}`}`;
+    `    ${one.secret.field.padEnd(24)} ${secretLocation(env, one.secret.path).padEnd(30)} ${STATES[one.state]}${one.state === "unreadable" ? "" : `: ${remedy(one, state)}`}`;
   const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));
   const needs = needsOf(state);
   const there = state.secrets.filter((secret) => secret.state === "present").length;
@@ -46,14 +47,14 @@ export function stateText(mount: string, state: SecretsState): string {
     ]),
     ...(toCreate.length > 0
       ? [
-          `  jobs wait until Vault has ${toCreate.length === 1 ? "this path" : "these paths"}, ` +
-            `which may be empty: ${toCreate.map((path) => `${mount}/${path}`).join(", ")}; make them: gvfx secrets init`,
+          `  jobs wait until ${env.vault ? "Vault" : "Nomad"} has ${toCreate.length === 1 ? "this path" : "these paths"}, ` +
+            `which may be empty: ${toCreate.map((path) => secretLocation(env, path)).join(", ")}; make them: gvfx secrets init`,
         ]
       : []),
     ...[...state.deletedPaths.keys()].map(
-      (path) => `  ${mount}/${path} is deleted and can be restored; its readers wait for it`,
+      (path) => `  ${secretLocation(env, path)} is deleted and can be restored; its readers wait for it`,
     ),
-    `${there} of ${pluralize(state.secrets.length, "secret")} are in Vault; ` +
+    `${there} of ${pluralize(state.secrets.length, "secret")} are in ${secretStoreName(env)}; ` +
       (exitCodeOf(state) === 0
         ? "nothing that is required is missing"
         : `${pluralize(lacking, "required one")} ${exitCodeOf(state) === 1 ? "missing or stale" : "not to be seen"}`),

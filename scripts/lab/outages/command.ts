@@ -39,13 +39,15 @@ export function registerOutages(lab: Command, environment: () => Environment, io
           { env, printResult, json, write, signal },
           { minutes, only }: { readonly minutes: number; readonly only: readonly Outage[] },
         ) => {
+          const outages = only.filter((outage) => outage !== "openbao" || env.vault);
+          if (outages.length === 0) throw new Error(`"${env.name}" has no OpenBao; name another outage`);
           const began = Date.now();
           const say = json
             ? () => undefined
             : (line: string): void => write(`[${((Date.now() - began) / 1_000).toFixed(0).padStart(5)} s] ${line}`);
           const seen = await sources(env, requireLab(env), say);
           const results: OutageResult[] = [];
-          for (const outage of only)
+          for (const outage of outages)
             if (!signal.aborted)
               results.push(await runOutage(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
           const all = results.every(passed);

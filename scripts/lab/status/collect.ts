@@ -42,7 +42,7 @@ function notUp(env: Environment): PlatformSeen {
   return {
     nomad: unseen,
     consul: unseen,
-    vault: unseen,
+    ...(env.vault && { vault: unseen }),
     gateways: [],
     lease: unseen,
     expected: { namespace: env.nomad.namespace, nomadServers: 0, nodes: [], consulServers: 0, jobs: [] },

@@ -3,13 +3,14 @@ import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
-import { SECRETS } from "../../../contracts/secrets";
 import { apiAddresses } from "../../data/backfill/backfill-access";
 import { dataFolder, openSide, type OpenedSide } from "../../data/convex/sides";
 import type { Progress } from "../../command/progress";
 import { withoutCredentials } from "../../systems/credentials";
 import { openClaims } from "../../procedure/open-claims";
-import { ifCredentialed, type Connection } from "../../systems/connection";
+import type { Connection } from "../../systems/connection";
+import { secretStoreName } from "../../systems/secret-store";
+import { findStoredSecret } from "../../systems/secrets";
 import { LEGACY } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
 import type { Side } from "../../systems/sides";
@@ -65,7 +66,6 @@ export async function moveWorld(
       signal,
     });
   const [legacySide, platformSide] = await Promise.all([open("legacy"), open("nomad")]);
-  const vault = (field: string): Promise<string | undefined> => vaultSecret(connection, field);
   const consul = connection.consul();
   return {
     host,
@@ -106,10 +106,10 @@ export async function moveWorld(
         checkout: legacy.checkout,
         sourceUrl: once(() => hostValue(TIMESCALE_KEY)),
         targetUrl: once(async () => {
-          const url = await vault(TIMESCALE_KEY);
+          const url = await findStoredSecret(connection, TIMESCALE_KEY);
           if (!url)
             throw new Error(
-              `Vault has no ${TIMESCALE_KEY}, which the legacy processes would get; write it, or use a token that may read it`,
+              `${TIMESCALE_KEY}, which the legacy processes would get, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
             );
           return url;
         }),
@@ -119,7 +119,7 @@ export async function moveWorld(
       alerts: env.alerts,
       reach: (url) => alertDestination(connection, url),
       environment: env.name,
-      readSecret: async (field) => variables[field]?.trim() || (await vault(field)),
+      readSecret: async (field) => variables[field]?.trim() || (await findStoredSecret(connection, field)),
       now: () => new Date(),
       signal,
     }),
@@ -148,17 +148,6 @@ function once<T>(ask: () => Promise<T>): () => Promise<T> {
     });
     return asked;
   };
-}
-
-/** Undefined where Vault or its token is not at hand, or has none. */
-async function vaultSecret(connection: Connection, field: string): Promise<string | undefined> {
-  const path = SECRETS.find((secret) => secret.field === field)?.path;
-  if (path === undefined) throw new Error(`there is no secret ${field} in contracts/secrets.ts`);
-  const secret = await ifCredentialed(() => connection.vault(`read ${path}`))?.readSecret(
-    connection.env.vault.kvMount,
-    path,
-  );
-  return secret?.fields[field];
 }
 
 /** As it is reached from here. */

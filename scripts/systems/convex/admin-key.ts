@@ -42,7 +42,7 @@ export function parseInstanceSecret(text: string): Buffer {
   if (!/^[0-9a-fA-F]{64}$/.test(secret))
     throw new Error(
       `INSTANCE_SECRET is not ${SECRET_LENGTH} bytes of hex (64 digits), so neither Convex starts with it nor a key can be made; ` +
-        `write a right one to Vault, for example of: openssl rand -hex 32`,
+        `write a right one to the secret store, for example of: openssl rand -hex 32`,
     );
   return Buffer.from(secret, "hex");
 }

@@ -1,9 +1,8 @@
-/** Clients of the lab's Nomad, Consul and OpenBao, by the port that each machine has on loopback. */
+/** Clients of the lab's Nomad and Consul, by the port that each machine has on loopback. */
 import type { Environment, Lab } from "../../../environments/schema";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { ConsulClient } from "../consul/client";
-import { VaultClient } from "../vault";
 import type { LabAccess } from "./credentials";
 import { labMachines, nomadServers, publishedAddress, type Machine } from "./machines";
 import { NomadClient } from "../nomad/client";
@@ -17,7 +16,6 @@ export interface LabClients {
   readonly nomad: NomadClient | undefined;
   /** By machine. */
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;
-  readonly vault: VaultClient;
 }
 
 export function labClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
@@ -53,7 +51,6 @@ export function labClients(env: Environment, lab: Lab, access: LabAccess): LabCl
         transport: { ca: access.nomad.caPem, ...limits },
       }),
     consul: new Map(consul),
-    vault: new VaultClient(access.vault.address, { ca: access.vault.caPem, ...limits }, access.vault.token),
   };
 }
 

@@ -7,7 +7,9 @@ import type { Variables } from "../../command/io";
 import type { Engine } from "../docker";
 import { NOMAD_TOKENS, type Connection } from "../connection";
 import { findMachine } from "../machines";
+import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
+import { VaultSecretStore } from "../vault-secret-store";
 import { nomadAddresses } from "./clients";
 import { controlServerKey, exportedOperatorToken, labAccess, stackOutputs, withLabHostKeys } from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
@@ -31,7 +33,7 @@ export function connectToLab(
   let controlKey: string | undefined;
   const isUp = (): boolean => stackOutputs(env, "lab") !== undefined;
   const identityFile = (): string | undefined => (isUp() ? labIdentity(env, lab) : undefined);
-  return {
+  const connection: Connection = {
     env,
     variables,
     identityFile,
@@ -43,8 +45,8 @@ export function connectToLab(
         ...own,
         consulToken: consul.token,
         consulCa: consul.caPem,
-        vaultToken: vault.token,
-        vaultCa: vault.caPem,
+        vaultToken: vault?.token,
+        vaultCa: vault?.caPem,
         // Lazy and cached: few commands need the key, and reading it blocks the process.
         get tailscale() {
           if (!env.tailnet.enabled) return undefined;
@@ -80,9 +82,14 @@ export function connectToLab(
         transport: { ca: consul.caPem, responseTimeout: RESPONSE_TIMEOUT },
       };
     },
+    secrets: (purpose) =>
+      env.vault
+        ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
+        : new NomadSecretStore(connection.nomad("operator")),
     vault(_purpose, transport) {
-      const { address, token, caPem } = labAccess(env).vault;
-      return new VaultClient(address, { ca: caPem, ...transport }, token);
+      const { vault } = labAccess(env);
+      if (!vault) throw new Error(`"${env.name}" has no Vault`);
+      return new VaultClient(vault.address, { ca: vault.caPem, ...transport }, vault.token);
     },
     machine: (name) => findMachine(env, name, identityFile()),
     urls(what, services) {
@@ -117,4 +124,5 @@ export function connectToLab(
       return JSON.parse(await engine.text(["exec", device.container, ...curl])) as unknown;
     },
   };
+  return connection;
 }

@@ -14,7 +14,8 @@ export interface Endpoint {
 
 export interface LabAccess {
   readonly consul: Endpoint;
-  readonly vault: Endpoint;
+  /** Undefined in a lab without Vault. */
+  readonly vault: Endpoint | undefined;
   /** Undefined until foundation is deployed. The token is the management token. */
   readonly nomad: Endpoint | undefined;
   /** OpenSSH private key that logs in to every machine of the lab. */
@@ -54,7 +55,11 @@ export function labAccess(env: Environment): LabAccess {
   const foundation = stackOutputs(env, "foundation");
   return {
     consul: { address: env.consul.address, token: text(lab, "consul-token"), caPem },
-    vault: { address: env.vault.operatorAddress ?? env.vault.address, token: text(lab, "vault-token"), caPem },
+    vault: env.vault && {
+      address: env.vault.operatorAddress ?? env.vault.address,
+      token: text(lab, "vault-token"),
+      caPem,
+    },
     nomad: foundation && {
       address: env.nomad.address,
       token: text(foundation, "management-token"),

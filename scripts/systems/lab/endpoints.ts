@@ -59,7 +59,7 @@ export function formatPublishedEndpoints(
       : []),
     ["Nomad", `${env.nomad.address}/ui`, `token ${shown(access.nomad?.token)}`],
     ["Consul", `${env.consul.address}/ui`, `token ${shown(access.consul.token)}`],
-    ["OpenBao", `${access.vault.address}/ui`, `token ${shown(access.vault.token)}`],
+    ...(access.vault ? [["OpenBao", `${access.vault.address}/ui`, `token ${shown(access.vault.token)}`] as const] : []),
     [
       "registry",
       `http://${on("registry", Number(env.images.registry.host.split(":")[1] ?? 5000)) ?? "not published"}/v2/_catalog`,
@@ -74,7 +74,7 @@ export function formatPublishedEndpoints(
     "",
     "Certificates are signed by the lab's own authorities. In a browser: accept the warning once, or import these",
     'files in a profile that you use for the lab alone. Programs take them as --cacert or by: eval "$(npm run -s gvfx -- lab open --env)"',
-    `  Consul, OpenBao  ${ca.lab}`,
+    `  ${access.vault ? "Consul, OpenBao" : "Consul         "}  ${ca.lab}`,
     `  Nomad            ${ca.nomad ?? "not deployed yet"}`,
     "",
     "By shell: npm run gvfx -- lab exec server-1 -- bash; as a user's device: npm run gvfx -- lab exec device -- bash",
@@ -105,9 +105,9 @@ export function shellExports(
     TAILSCALE_API_KEY: env.tailnet.enabled ? tailnetKey() : undefined,
     ...Object.fromEntries(
       ["VAULT", "BAO"].flatMap((name) => [
-        [`${name}_ADDR`, vault.address],
-        [`${name}_TOKEN`, vault.token],
-        [`${name}_CACERT`, ca.lab],
+        [`${name}_ADDR`, vault?.address],
+        [`${name}_TOKEN`, vault?.token],
+        [`${name}_CACERT`, vault && ca.lab],
       ]),
     ),
   };

@@ -45,8 +45,7 @@ export function credentials(env: Environment, stack: string): Record<string, str
   const existing = {
     CONSUL_HTTP_TOKEN: consul.token,
     CONSUL_CACERT: caFile,
-    VAULT_TOKEN: vault.token,
-    VAULT_CACERT: caFile,
+    ...(vault && { VAULT_TOKEN: vault.token, VAULT_CACERT: caFile }),
   };
   if (stack === "foundation")
     return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: controlServerKey() } : {}) };

@@ -1,17 +1,22 @@
-/** Connects over the tailnet, with credentials from environment variables. */
+/** Connects over the tailnet, with credentials from environment variables, or else from local Terraform states. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { authorityOf } from "../../../environments/files";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
-import { MissingCredential, readCredentials } from "../credentials";
+import { MissingCredential, readCredentials, type Credentials } from "../credentials";
 import type { Variables } from "../../command/io";
 import { NOMAD_TOKENS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
 import { request, requireJson } from "../http";
 import { findMachine } from "../machines";
 import { operatorProbeHosts } from "./probe-hosts";
+import { NomadSecretStore } from "../nomad/secret-store";
+import { terraformBinary } from "../terraform/binary";
 import { VaultClient } from "../vault";
+import { readVaultCredentials } from "../vault-credentials";
+import { VaultSecretStore } from "../vault-secret-store";
+import { localOutput } from "./local-state";
 
 /** A worker answers from memory; one that is cut off must not hold up the rest. */
 const STATE_TIMEOUT = Duration.seconds(3);
@@ -21,8 +26,11 @@ export function connectAsOperator(
   variables: Variables,
   readFile: (path: string) => string,
 ): Connection {
-  const credentials = () => readCredentials(variables, readFile);
-  return {
+  const credentials = (): Credentials => ({
+    ...readCredentials(variables, readFile),
+    ...(env.vault && readVaultCredentials(variables, readFile)),
+  });
+  const connection: Connection = {
     env,
     variables,
     credentials,
@@ -34,7 +42,8 @@ export function connectAsOperator(
       transport: { ca: readNomadCa(env, variables, readFile) },
     }),
     consul: ((who) => {
-      const { consulToken: token, consulCa: ca } = credentials();
+      const { consulToken, consulCa: ca } = readCredentials(variables, readFile);
+      const token = consulToken ?? localOutput(env, "cutover", "operator-consul-token");
       if (!token && who !== "anybody")
         throw new MissingCredential(
           `CONSUL_HTTP_TOKEN is not set; the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) where Consul's certificate is of an own authority`,
@@ -46,13 +55,19 @@ export function connectAsOperator(
         caVariable: "CONSUL_CACERT",
       } as ConsulEndpoint;
     }) as Connection["consul"],
+    secrets: (purpose) =>
+      env.vault
+        ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
+        : new NomadSecretStore(connection.nomad("operator")),
     vault(purpose, transport) {
-      const { vaultToken, vaultCa } = credentials();
+      if (!env.vault) throw new Error(`"${env.name}" has no Vault`);
+      const { address, operatorAddress = address, namespace } = env.vault;
+      const { vaultToken, vaultCa, vaultNamespace } = readVaultCredentials(variables, readFile);
       if (!vaultToken)
         throw new MissingCredential(
           `VAULT_TOKEN is not set: export a token that may ${purpose}, and VAULT_CACERT (PEM file) where Vault's certificate is of an own authority`,
         );
-      return new VaultClient(env.vault.operatorAddress ?? env.vault.address, { ca: vaultCa, ...transport }, vaultToken);
+      return new VaultClient(operatorAddress, { ca: vaultCa, ...transport }, vaultToken, namespace ?? vaultNamespace);
     },
     machine: (name) => findMachine(env, name),
     urls: (_what, services) => services.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
@@ -66,11 +81,12 @@ export function connectAsOperator(
       return requireJson(response, "the worker's /state");
     },
   };
+  return connection;
 }
 
 /** The command that prints a stack's output. */
 function output({ name }: Environment, stack: string, of: string): string {
-  return `terraform -chdir=${outputFolder(name)}/stacks/${stack} output -raw ${of}`;
+  return `${terraformBinary()} -chdir=${outputFolder(name)}/stacks/${stack} output -raw ${of}`;
 }
 
 /** The API of each app node: any of them answers for all. */
@@ -80,9 +96,9 @@ function nomadAddresses({ nomad, nodes }: Environment): string[] {
 }
 
 function nomadToken(env: Environment, role: NomadRole, variables: Variables): string {
-  const token = variables.NOMAD_TOKEN?.trim();
-  if (token) return token;
   const { stack, output: name } = NOMAD_TOKENS[role];
+  const token = variables.NOMAD_TOKEN?.trim() || localOutput(env, stack, name);
+  if (token) return token;
   throw new MissingCredential(
     `NOMAD_TOKEN is not set; the ${role.replace("-", " ")}'s suffices: export NOMAD_TOKEN="$(${output(env, stack, name)})"`,
   );
@@ -91,7 +107,7 @@ function nomadToken(env: Environment, role: NomadRole, variables: Variables): st
 /** The environment's own file comes first: it is committed, and says the same to everybody. */
 function readNomadCa(env: Environment, variables: Variables, readFile: (path: string) => string): string {
   const file = variables.NOMAD_CACERT?.trim();
-  const ca = authorityOf(env) ?? (file ? readFile(file) : undefined);
+  const ca = authorityOf(env) ?? (file ? readFile(file) : localOutput(env, "foundation", "nomad-ca"));
   if (ca) return ca;
   throw new MissingCredential(
     `the authority of Nomad's certificates is not known: ` +

@@ -1,7 +1,7 @@
 /** Terraform's credentials for planning or deploying a stack. */
 import type { Environment } from "../../../environments/schema";
 import { terraformToken } from "../terraform/token";
-import { stackOutputs } from "../lab/credentials";
+import { localOutput } from "./local-state";
 
 /** What a process is given besides its own variables; undefined removes one. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -35,7 +35,7 @@ export function operatorVariables(env: Environment, stack: string): Variables {
 }
 
 function nomadToken(env: Environment, stack: string): Variables {
-  if (process.env.NOMAD_TOKEN || env.backend.kind !== "local" || !(stack in NOMAD_TOKENS)) return {};
-  const token = stackOutputs(env, "foundation")?.[NOMAD_TOKENS[stack]]?.value;
-  return typeof token === "string" ? { NOMAD_TOKEN: token } : {};
+  if (process.env.NOMAD_TOKEN || !(stack in NOMAD_TOKENS)) return {};
+  const token = localOutput(env, "foundation", NOMAD_TOKENS[stack]);
+  return token ? { NOMAD_TOKEN: token } : {};
 }

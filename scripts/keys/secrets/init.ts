@@ -1,0 +1,72 @@
+/** The work of `gvfx secrets init`, which a first deploy does too. */
+import type { Environment } from "../../../environments/schema";
+import { readSecretCommand, secretStoreName, type SecretStore } from "../../systems/secret-store";
+import { isGivenByFile, mustLack, readDotenv, secretsIn, type Dotenv } from "./dotenv";
+import { fillSecrets, type Ask } from "./fill";
+import { nameOfFile, type GivenValues } from "./given";
+import { readPaths, stateOf, type SecretsState } from "./state";
+
+/** The values that an operator supplies. */
+export interface SecretInput {
+  /** The .env file's name, for messages. */
+  readonly file: string;
+  /** Fields that the file sets. */
+  readonly fieldsInFile: readonly string[];
+  /** By field: the file's, and any that were asked for earlier. */
+  readonly values: ReadonlyMap<string, string>;
+  readonly dotenv?: Dotenv;
+  /** Absent where nobody can be asked. */
+  readonly prompt?: GivenValues["prompt"];
+}
+
+/**
+ * Reads and validates the .env file now. Prompts come later, and only for secrets that are missing.
+ * @param dotenv its path; - is standard input
+ * @throws Error when the file cannot be read, or has an ambiguous value
+ */
+export function readSecretInput(
+  given: GivenValues,
+  dotenv: string | undefined,
+  log: (line: string) => void,
+): SecretInput {
+  const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
+  const file = nameOfFile(dotenv ?? "");
+  const inFile = read ? secretsIn(read, file, log) : new Map<string, string>();
+  return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
+}
+
+/** Takes a missing secret from the input, or prompts for it if it is required and cannot be generated. */
+export function askFrom({ file, values, dotenv, prompt }: SecretInput): Ask {
+  return async (secret, required) => {
+    const { field, purpose, origin } = secret;
+    if (values.has(field)) return values.get(field);
+    if (dotenv && origin === "generated" && isGivenByFile(secret)) mustLack(dotenv, file, field);
+    if (!prompt || !required || origin === "generated") return undefined;
+    return (await prompt(`${field} (${purpose}), or nothing to leave it out:`)).trim() || undefined;
+  };
+}
+
+/** Writes the missing secrets, and never replaces one. Safe to repeat. @returns the state afterwards */
+export async function initSecrets(
+  env: Environment,
+  store: SecretStore,
+  input: SecretInput,
+  log: (line: string) => void,
+): Promise<SecretsState> {
+  const { file, fieldsInFile } = input;
+  const name = secretStoreName(env);
+  const { written, emptyPaths } = await fillSecrets(env, store, askFrom(input));
+  const [taken, others] = [true, false].map((from) => written.filter((field) => fieldsInFile.includes(field) === from));
+  if (taken.length > 0) log(`written, from ${file}: ${taken.join(", ")}`);
+  if (others.length > 0) log(`written: ${others.join(", ")}`);
+  const kept = fieldsInFile.filter((field) => !written.includes(field));
+  if (kept.length > 0)
+    log(`not written, since they are in ${name} already, or this token may not look: ${kept.join(", ")}`);
+  if (emptyPaths.length > 0) log(`made empty, so no job waits for them: ${emptyPaths.join(", ")}`);
+  if (written.includes("BACKUP_KEY"))
+    log(
+      `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
+        readSecretCommand(env, "ops/backup", "BACKUP_KEY"),
+    );
+  return stateOf(env, await readPaths(store));
+}

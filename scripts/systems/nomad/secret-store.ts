@@ -1,0 +1,94 @@
+/** The secret store in Nomad Variables: one variable for each path of the catalog. */
+import { z } from "zod";
+import { ProblemError } from "../../../contracts/problem";
+import { secretVariable } from "../../../contracts/secrets";
+import { secretHistoryVariable } from "../../../constructs/access/secret-rights";
+import { RejectedToken } from "../credentials";
+import { requireJson, requireOk } from "../http";
+import {
+  SecretConflict,
+  SecretDenied,
+  secretLocation,
+  type SecretFields,
+  type SecretStore,
+  type StoredSecret,
+} from "../secret-store";
+import { NomadApi, type NomadEndpoint } from "./api";
+import { variableSchema } from "./schemas";
+
+/** Nomad refuses a variable without items, and a template waits for a missing variable. */
+const PLACEHOLDER = "PLACEHOLDER";
+/** Nomad's limit for the keys and values of one variable. */
+const MAX_BYTES = 64 * 1_024;
+const WITHOUT_VAULT = {};
+
+const storedSchema = variableSchema.extend({ ModifyIndex: z.number() });
+
+export class NomadSecretStore implements SecretStore {
+  private readonly api: NomadApi;
+
+  constructor(endpoint: NomadEndpoint) {
+    this.api = new NomadApi(endpoint);
+  }
+
+  async read(path: string): Promise<StoredSecret | undefined> {
+    const response = await this.api.send(`/v1/var/${secretVariable(path)}`);
+    if (response.status === 404) return undefined;
+    if (response.status === 403) throw await this.explainDenial(path, "read");
+    const { Items, ModifyIndex } = storedSchema.parse(requireJson(response, `Nomad's ${secretVariable(path)}`));
+    const fields = Object.fromEntries(Object.entries(Items).filter(([name]) => name !== PLACEHOLDER));
+    return { fields, version: ModifyIndex };
+  }
+
+  async write(path: string, fields: SecretFields, before: StoredSecret | undefined): Promise<void> {
+    const items = { ...before?.fields, ...fields };
+    refuseOversized(path, items);
+    // Nomad keeps no earlier versions, so save the old one first. A conflict means that it is saved already.
+    if (before && replacesValue(before.fields, fields))
+      await this.put(path, secretHistoryVariable(path, before.version), before.fields, 0);
+    const content = Object.keys(items).length > 0 ? items : { [PLACEHOLDER]: "empty" };
+    if (await this.put(path, secretVariable(path), content, before?.version ?? 0)) return;
+    // A request that is resent after a lost response conflicts with its own first attempt.
+    const now = await this.read(path);
+    if (!now || Object.entries(fields).some(([name, value]) => now.fields[name] !== value))
+      throw new SecretConflict(WITHOUT_VAULT, path);
+  }
+
+  /** @param index the variable's expected ModifyIndex; 0 if it must not exist @returns false when it is another */
+  private async put(path: string, variable: string, items: SecretFields, index: number): Promise<boolean> {
+    const response = await this.api.send(`/v1/var/${variable}?cas=${index}`, {
+      method: "PUT",
+      body: { Namespace: this.api.endpoint.namespace, Path: variable, Items: items },
+    });
+    if (response.status === 409) return false;
+    if (response.status === 403) throw await this.explainDenial(path, "write");
+    requireOk(response, `Writing Nomad's ${variable}`);
+    return true;
+  }
+
+  /** Nomad answers 403 both to an unknown token and to one that lacks a right. */
+  private async explainDenial(path: string, operation: "read" | "write"): Promise<Error> {
+    const { status } = await this.api.send("/v1/acl/token/self");
+    if (status !== 403 && status !== 404) return new SecretDenied(WITHOUT_VAULT, path, operation);
+    return new RejectedToken(
+      "Nomad does not accept the token: it has expired, was replaced, or belongs to another cluster.\n" +
+        "Fix: export the operator's token as NOMAD_TOKEN, or unset it to use the one in a local Terraform state",
+    );
+  }
+}
+
+function replacesValue(before: SecretFields, fields: SecretFields): boolean {
+  return Object.entries(fields).some(([name, value]) => Object.hasOwn(before, name) && before[name] !== value);
+}
+
+function refuseOversized(path: string, items: SecretFields): void {
+  const bytes = Buffer.byteLength(Object.entries(items).flat().join(""));
+  if (bytes <= MAX_BYTES) return;
+  const location = secretLocation(WITHOUT_VAULT, path);
+  throw new ProblemError(
+    "secret-too-large",
+    { path: location, bytes },
+    `${location} would hold ${bytes} bytes, and a Nomad variable holds at most ${MAX_BYTES}; nothing was written there.\n` +
+      `Fix: check that the input contains only the secret`,
+  );
+}

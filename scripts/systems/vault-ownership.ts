@@ -1,0 +1,93 @@
+/** Whether foundation may use the paths in Vault that the environment names. It changes only what it created. */
+import { ProblemError } from "../../contracts/problem";
+import type { Environment } from "../../environments/schema";
+import { ifCredentialed, type Connection } from "./connection";
+import type { VaultMount } from "./vault";
+
+type VaultSettings = NonNullable<Environment["vault"]>;
+type Mounts = ReadonlyMap<string, VaultMount>;
+
+/** The descriptions that foundation has given its mount and its auth method in every release. */
+export const OWN_KV_MOUNT = "Secrets of tv-goldviewfx";
+export const OWN_AUTH_METHOD = "Workload identities of Nomad";
+
+export interface VaultConflict {
+  readonly problem: string;
+  readonly fix: string;
+}
+
+const OTHER_MOUNT = "choose another vault.kvMount in the environment file";
+
+export function kvMountConflict(
+  { kvMount, existingKvMount }: VaultSettings,
+  mounts: Mounts,
+): VaultConflict | undefined {
+  const found = findOverlap(kvMount, mounts);
+  if (!found)
+    return existingKvMount
+      ? {
+          problem: `vault.existingKvMount is set, but Vault has no mount ${kvMount}`,
+          fix: "correct vault.kvMount, or remove vault.existingKvMount so that foundation creates the mount",
+        }
+      : undefined;
+  const [path, mount] = found;
+  const wrongType = kvTypeConflict(kvMount, path, mount);
+  if (wrongType || existingKvMount || mount.description === OWN_KV_MOUNT) return wrongType;
+  return {
+    problem: `the mount ${kvMount} already exists, and foundation did not create it`,
+    fix: `set vault.existingKvMount to true to keep the platform's secrets in it, or ${OTHER_MOUNT}`,
+  };
+}
+
+/** @param path where `mount` is: at `kvMount`, above it or below it */
+export function kvTypeConflict(
+  kvMount: string,
+  path: string,
+  { type, options }: VaultMount,
+): VaultConflict | undefined {
+  if (path !== kvMount) return { problem: `${kvMount} overlaps the existing mount ${path}`, fix: OTHER_MOUNT };
+  if (type !== "kv") return { problem: `the mount ${kvMount} has type ${type}, not KV version 2`, fix: OTHER_MOUNT };
+  if (options.version === "2") return undefined;
+  return {
+    problem: `the mount ${kvMount} is KV version 1, which has no check-and-set or history; the platform needs version 2`,
+    fix: `${OTHER_MOUNT}, or upgrade it, which changes the paths of its other clients: vault kv enable-versioning ${kvMount}`,
+  };
+}
+
+export function authMethodConflict({ authPath }: VaultSettings, methods: Mounts): VaultConflict | undefined {
+  const found = findOverlap(authPath, methods);
+  if (!found) return undefined;
+  const [path, { type, description }] = found;
+  if (path === authPath && type === "jwt" && description === OWN_AUTH_METHOD) return undefined;
+  return {
+    problem: `the auth method ${path} (${type}) already exists, and foundation did not create it`,
+    fix: "choose another vault.authPath in the environment file",
+  };
+}
+
+/** Vault refuses a mount above or below another one. */
+function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMount] | undefined {
+  return [...mounts].find(([path]) => `${path}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${path}/`));
+}
+
+/**
+ * Runs before foundation, whose apply would otherwise fail midway. Does nothing without Vault or its token.
+ * A token that may not list mounts is left to Terraform: it may still refresh the ones that foundation has.
+ * @throws ProblemError that lists the conflicts, or RejectedToken
+ */
+export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {
+  const { vault } = env;
+  const client = vault && ifCredentialed(() => open("list mounts"));
+  if (!vault || !client) return;
+  const [mounts, methods] = await Promise.all([client.mounts(), client.authMethods()]);
+  if (!mounts) await client.requireValidToken();
+  const conflicts = [mounts && kvMountConflict(vault, mounts), methods && authMethodConflict(vault, methods)].flatMap(
+    (conflict) => conflict ?? [],
+  );
+  if (conflicts.length === 0) return;
+  throw new ProblemError(
+    "vault-conflict",
+    { problems: conflicts.map(({ problem }) => problem) },
+    ["foundation was not deployed:", ...conflicts.map(({ problem, fix }) => `${problem}.\nFix: ${fix}`)].join("\n"),
+  );
+}

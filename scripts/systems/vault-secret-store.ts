@@ -1,0 +1,69 @@
+/** The secret store in a KV version 2 mount of Vault. */
+import { ProblemError } from "../../contracts/problem";
+import { UnexpectedResponse } from "./http";
+import {
+  SecretConflict,
+  SecretDenied,
+  type SecretFields,
+  type SecretStore,
+  type StoredSecret,
+  type StoreSettings,
+} from "./secret-store";
+import type { VaultClient } from "./vault";
+import { kvTypeConflict } from "./vault-ownership";
+
+export type KeyValueClient = Pick<VaultClient, "mountOf" | "readSecret" | "writeSecret">;
+
+export class VaultSecretStore implements SecretStore {
+  private readonly settings: StoreSettings;
+  private mountChecked: Promise<void> | undefined;
+
+  constructor(
+    private readonly client: KeyValueClient,
+    private readonly mount: string,
+  ) {
+    this.settings = { vault: { kvMount: mount } };
+  }
+
+  async read(path: string): Promise<StoredSecret | undefined> {
+    await this.checkMount();
+    const secret = await this.client.readSecret(this.mount, path).catch((error: unknown) => {
+      throw statusOf(error) === 403 ? new SecretDenied(this.settings, path, "read") : error;
+    });
+    if (!secret?.deleted || secret.destroyed) return secret;
+    return { ...secret, undelete: `vault kv undelete -mount=${this.mount} -versions=${secret.version} ${path}` };
+  }
+
+  async write(path: string, fields: SecretFields, before: StoredSecret | undefined): Promise<void> {
+    await this.checkMount();
+    try {
+      await this.client.writeSecret(this.mount, path, fields, before);
+    } catch (error) {
+      if (statusOf(error) === 403) throw new SecretDenied(this.settings, path, "write");
+      if (statusOf(error) === 400) throw new SecretConflict(this.settings, path);
+      if (statusOf(error) === 404)
+        throw new Error(`Vault has no mount ${this.mount}: deploy foundation first, which makes it`, { cause: error });
+      throw error;
+    }
+  }
+
+  /** A version 1 mount would accept our writes, without check-and-set, at paths that no job reads. */
+  private checkMount(): Promise<void> {
+    this.mountChecked ??= this.requireVersion2().catch((error: unknown) => {
+      this.mountChecked = undefined;
+      throw error;
+    });
+    return this.mountChecked;
+  }
+
+  private async requireVersion2(): Promise<void> {
+    const mount = await this.client.mountOf(this.mount);
+    const conflict = mount && kvTypeConflict(this.mount, mount.path, mount);
+    if (conflict)
+      throw new ProblemError("vault-mount", { mount: this.mount }, `${conflict.problem}.\nFix: ${conflict.fix}`);
+  }
+}
+
+function statusOf(error: unknown): number | undefined {
+  return error instanceof UnexpectedResponse ? error.status : undefined;
+}
