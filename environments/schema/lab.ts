@@ -60,6 +60,15 @@ export const labSchema = z.strictObject({
       exit: tailnetAddress("100.127.0.14"),
     })
     .optional(),
+  /** Machines that already run Consul and Nomad, with nothing of the platform on them. Left out: the nodes are blank. */
+  existing: z
+    .strictObject({
+      /** Address of another Nomad client of that cluster. */
+      client: tailnetAddress("100.127.0.15"),
+      /** Address of the double of HashiCorp's release site. */
+      releases: tailnetAddress("100.127.0.42"),
+    })
+    .optional(),
   /** For each of the platform's images, the image that is copied to the lab's registry. */
   sources: sources("postgres:17-bookworm"),
   /** The doubles of the exchange and of the receiver of alerts. */

@@ -1,0 +1,38 @@
+/**
+ * The lab before the platform: three machines with their own Consul and Nomad, no Vault, and a laptop as the legacy host.
+ * `gvfx lab up` creates only these. The operator's environment file comes from `gvfx init`.
+ */
+import { lab } from "./lab";
+import type { EnvironmentInput } from "./schema";
+
+const CLIENT = "100.127.0.15";
+const { vault: _vault, ...withoutVault } = lab;
+const {
+  consulTag: _consulTag,
+  vaultTag: _vaultTag,
+  ...tailnet
+} = lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>;
+const machines = lab.lab!;
+
+export const labExistingMachines: EnvironmentInput = {
+  ...withoutVault,
+  tailnet: { ...tailnet, legacyIdentity: "user" },
+  nomad: { ...lab.nomad, dataDir: "/opt/nomad/data", adopt: { clients: [CLIENT] } },
+  consul: {
+    ...lab.consul,
+    address: "http://100.127.0.11:8500",
+    servers: [...lab.nodes, lab.witness].map(({ tailnetAddress }) => tailnetAddress!),
+    dataDir: "/opt/consul",
+  },
+  lease: { ...lab.lease, fallback: { enabled: true } },
+  dataPlane: {
+    ...lab.dataPlane,
+    backup: { ...lab.dataPlane.backup, clusterSnapshots: { consul: { permitted: true } } },
+  },
+  lab: {
+    ...machines,
+    images: { ...machines.images, node: "gvfx-lab/existing:lab" },
+    existing: { client: CLIENT, releases: "100.127.0.42" },
+    published: machines.published.filter(({ machine }) => machine === "registry" || machine === "control"),
+  },
+};
