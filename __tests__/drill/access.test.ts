@@ -128,7 +128,7 @@ describe("connections", () => {
   test("a machine without a program that is needed says so", async () => {
     const bare = {
       ...here,
-      run: async (script: string) => here.run(script.replaceAll("timeout ", "no-such-program "), none),
+      run: async (script: string) => here.run(script.replaceAll("sleep ", "no-such-program "), none),
     };
     await expect(reachedFrom(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
   });

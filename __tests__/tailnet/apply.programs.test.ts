@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { PRODUCTION, productionWith, synthesize } from "./stack";
+import { COLOCATED, PRODUCTION, productionWith, synthesize } from "./stack";
 import { TailnetApiDouble, type DeviceDouble } from "../../lab/doubles/cloud/tailnet-api";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
 
@@ -157,6 +157,44 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
     expect(status).toBe(1);
     for (const part of said) expect(words).toContain(part);
     expect(api.changes).toEqual([]);
+  });
+
+  describe("with three existing machines", () => {
+    const OWN_DEVICES = JSON.stringify({
+      TagOwners: { "tag:printer": ["autogroup:admin"] },
+      Grants: [{ Src: ["autogroup:member"], Dst: ["autogroup:self"], IP: ["*"] }],
+    });
+    const startColocated = async (policy: string, oauthClientTag?: string): Promise<void> => {
+      await start(policy);
+      api.devices.push(device("witness", ["100.64.0.13"], ["tag:printer"]));
+      const environment = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag } };
+      folder.write("cdk.tf.json", synthesize(environment, { baseUrl }));
+    };
+    const words = (output: string): string => output.replaceAll(/[│╷╵\s]+/g, " ");
+
+    test("the witness is tagged beside its own tags, without a key, and rules that lapse are named once", async () => {
+      await startColocated(OWN_DEVICES);
+      expect(words(await apply())).toMatch(/user identity of server-2\..*\{"Dst":\["autogroup:self"\]/);
+      expect(api.devices[2]).toMatchObject({ keyExpiryDisabled: true });
+      expect(api.devices[2].tags?.toSorted()).toEqual(["tag:gvfx-witness", "tag:nomad-server", "tag:printer"]);
+      expect(api.keys.size).toBe(0);
+      const next = await plan();
+      expect([next.status, next.output.includes("Warning")]).toEqual([0, false]);
+    });
+
+    test("an OAuth client that does not own a node's other tag is refused at plan", async () => {
+      await startColocated(OWN_DEVICES, "tag:automation");
+      const { status, output } = await plan();
+      expect(status).toBe(1);
+      expect(words(output)).toContain("witness already has tag:printer, which the OAuth client's tag:automation");
+    });
+
+    test("a rule that opens a node through a tag that it already has is refused at plan", async () => {
+      await startColocated('{"acls": [{"action": "accept", "src": ["autogroup:member"], "dst": ["tag:printer:22"]}]}');
+      const { status, output } = await plan();
+      expect(status).toBe(1);
+      expect(words(output)).toContain("opens tcp:22 on server-1, witness");
+    });
   });
 
   test("a former witness of the same name is not taken for the new one", async () => {

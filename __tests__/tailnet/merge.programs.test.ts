@@ -1,20 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { renderedPolicy, tailnetPolicy, type TailnetEnvironment } from "../../constructs/tailnet/policy";
-import { PRODUCTION, productionWith, STAGING, synthesize } from "./stack";
+import { candidatePolicy } from "../../constructs/tailnet/candidate";
+import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
+import { mergeModule, PRODUCTION, productionWith, STAGING } from "./stack";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
-
-/** Merges as the stack does it: the locals that it synthesizes, with a text in the place of the live policy. */
-function mergeModule(environment: TailnetEnvironment): unknown {
-  const locals = JSON.stringify(synthesize(environment).locals).replaceAll(
-    /data\.tailscale_acl\.[\w-]+\.(json|hujson)/g,
-    "var.$1",
-  );
-  return {
-    variable: { json: { type: "string" }, hujson: { type: "string" } },
-    locals: JSON.parse(locals),
-    output: { policy: { value: "${local.tailnet_policy}" }, wide: { value: "${local.tailnet_wide_rules}" } },
-  };
-}
 
 const OPERATORS_OWN = {
   acls: [{ action: "accept", src: ["group:family"], dst: ["tag:nas:443,445", "nas-box:22"] }],
@@ -60,7 +48,7 @@ const WIDE = {
   },
   "a node in an IP set": {
     ipsets: { "ipset:lan": ["add 100.64.0.0/24"] },
-    grants: [{ src: ["group:family"], dst: ["ipset:lan"], ip: ["tcp:1"] }],
+    grants: [{ src: ["group:family"], dst: ["ipset:lan"], ip: ["tcp:22"] }],
   },
   "a node in an IP set within an IP set": {
     ipsets: { "ipset:lan": ["add ipset:nodes"], "ipset:nodes": ["100.64.0.0/24"] },
@@ -225,6 +213,11 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     expect([nodes("leaving"), nodes("leaving_first")]).toEqual([["tag:nas", "tag:gvfx-witness"], ["tag:gvfx-witness"]]);
     expect(outputs.leaving_twice).toBe(outputs.leaving);
     expect([nodes("left_no_more"), nodes("harmless0")]).toEqual([["tag:nas"], undefined]);
+  });
+
+  test("the candidate that doctor validates is what Terraform posts", () => {
+    expect(candidatePolicy(PRODUCTION, OPERATORS_OWN)).toEqual(policy("once"));
+    expect(candidatePolicy(PRODUCTION, policy("older"))).toEqual(policy("upgraded"));
   });
 
   test("merging twice changes nothing", () => {

@@ -8,6 +8,7 @@ import { WitnessDevice } from "../../constructs/tailnet/witness-device";
 import { parseEnvironment } from "../../environments/parse";
 import { production, staging } from "../../environments/example";
 import type { EnvironmentInput } from "../../environments/schema";
+import { colocated } from "../environments/colocated";
 
 export function tailnetEnvironment(input: EnvironmentInput): TailnetEnvironment {
   const environment = parseEnvironment(input.name, input);
@@ -30,6 +31,7 @@ export function productionWith(
 }
 
 export const PRODUCTION = tailnetEnvironment(production);
+export const COLOCATED = tailnetEnvironment(colocated);
 export const STAGING = tailnetEnvironment(staging);
 
 export interface Synthesized {
@@ -46,6 +48,7 @@ export function synthesize(
   const stack = new TerraformStack(Testing.app(), "foundation");
   new TailscaleProvider(stack, "tailscale", { baseUrl, apiKey: "tskey-api-double", tailnet: environment.tailnet.name });
   const tailnet = new Tailnet(stack, "tailnet", { environment });
+  if (environment.witness.tailnetName) return JSON.parse(Testing.synth(stack, true)) as Synthesized;
   const machine = new TerraformData(stack, "machine", { input: { label }, dependsOn: [tailnet.policy] });
   const witness = new WitnessDevice(stack, "witness", {
     hostname: environment.witness.name,
@@ -55,6 +58,22 @@ export function synthesize(
   });
   new TerraformData(stack, "certificate", { triggersReplace: { address: witness.address } });
   return JSON.parse(Testing.synth(stack, true)) as Synthesized;
+}
+
+/** The stack's locals as a module, with variables in the place of the live policy and devices. */
+export function mergeModule(environment: TailnetEnvironment): unknown {
+  const locals = JSON.stringify(synthesize(environment).locals)
+    .replaceAll(/data\.tailscale_acl\.[\w-]+\.(json|hujson)/g, "var.$1")
+    .replaceAll(/data\.tailscale_devices\.[\w-]+\.devices/g, "var.devices");
+  return {
+    variable: { json: { type: "string" }, hujson: { type: "string" }, devices: { default: [] } },
+    locals: JSON.parse(locals),
+    output: {
+      policy: { value: "${local.tailnet_policy}" },
+      wide: { value: "${local.tailnet_wide_rules}" },
+      lapsing: { value: "${local.tailnet_lapsing_rules}" },
+    },
+  };
 }
 
 /** The only resource or data source of a type. */

@@ -30,11 +30,10 @@ test("a deploy is refused while others' rules open the nodes, with the rules nam
   expect(precondition[1].error_message).toContain("local.tailnet_wide_rules");
 });
 
-test("ownership is by the exact list of tags, and nodes are known by address too", () => {
+test("ownership is by the exact list of tags", () => {
   expect(locals.tailnet_ours).toMatchObject({
     tags: OWNED,
     peers: ["tag:consul", "tag:vault"],
-    addresses: ["100.64.0.11", "100.64.0.12", "fd7a:115c:a1e0::"],
   });
   expect(JSON.stringify(locals)).not.toMatch(/startswith\((key|target|entry)/);
 });
@@ -54,12 +53,12 @@ test("every node is tagged after the policy that declares its tags, and its key 
 });
 
 test("nodes are looked up at plan: waiting for the policy would take their tags off and on again", () => {
-  const nodes = Object.entries(data.tailscale_devices);
+  const nodes = Object.entries(data.tailscale_devices).filter(([id]) => id.startsWith("tailnet_device-"));
   expect(nodes.map(([, device]) => device.name_prefix)).toEqual([
     "server-1.example-tailnet.ts.net",
     "server-2.example-tailnet.ts.net",
   ]);
-  for (const [, device] of nodes) expect(device).not.toHaveProperty("depends_on");
+  for (const device of Object.values(data.tailscale_devices)) expect(device).not.toHaveProperty("depends_on");
 });
 
 test("names of the Consul domain are asked of both nodes", () => {
@@ -76,7 +75,7 @@ test("with headscale, what it has no API for or judges otherwise is left out, an
   const own = synthesize(productionWith({ name: "-", controlServer: "https://headscale.example.com" }));
   expect(own.resource.tailscale_dns_split_nameservers).toBeUndefined();
   expect((own.locals.tailnet_ours as { tests: unknown[] }).tests).toEqual([]);
-  expect(Object.values(own.data.tailscale_devices).map((device) => device.name_prefix)).toEqual([
+  expect(Object.values(own.data.tailscale_devices).flatMap((device) => device.name_prefix ?? [])).toEqual([
     "server-1",
     "server-2",
   ]);

@@ -5,12 +5,24 @@
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
 import type { AppNode } from "../../environments/schema";
 import type { AccessGrant, TailnetEnvironment, TailnetTags } from "./policy";
+import {
+  consulAgents,
+  consulApiHosts,
+  consulApiPorts,
+  consulServers,
+  consulServersOnNodes,
+  legacyHost,
+  nomadClients,
+  nomadServers,
+  portOfUrl,
+  unique,
+  vaultServers,
+} from "./selectors";
 
 const tcp = (...ports: readonly (number | string)[]): string[] => unique(ports.map((port) => `tcp:${port}`));
 const udp = (...ports: readonly (number | string)[]): string[] => unique(ports.map((port) => `udp:${port}`));
-const unique = (values: readonly string[]): string[] => [...new Set(values)];
 
-const DNS = [...tcp(P.dns), ...udp(P.dns)];
+const DNS = [`tcp:${P.dns}`, `udp:${P.dns}`];
 /** Allocations are published on ports that Nomad chooses. */
 const ALLOCATIONS = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
 
@@ -25,7 +37,7 @@ export function accessGrants(environment: TailnetEnvironment, tags: TailnetTags)
     ...clusterGrants(environment, tags),
     ...appGrants(environment, tags),
     ...legacyGrants(environment, tags),
-  ];
+  ].filter(({ src, dst }) => src.length > 0 && dst.length > 0);
 }
 
 /** SSH ports of the machines that carry the server tag. */
@@ -49,7 +61,7 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     },
     {
       src: [tailnet.operatorGroup],
-      dst: [tags.server],
+      dst: nomadServers(environment),
       ip: tcp(...serverSshPorts(environment), P.nomadHttp),
       purpose: "operators deliver node bundles over SSH and use Nomad's API on every server",
     },
@@ -65,8 +77,8 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     },
     {
       src: [tailnet.operatorGroup],
-      dst: [tailnet.consulTag],
-      ip: tcp(P.consulHttp, P.consulHttps),
+      dst: consulApiHosts(environment),
+      ip: tcp(...consulApiPorts(environment)),
       purpose: "operators use Consul: roles, lease and cutover keys",
     },
     ...(tailnet.reviewTag
@@ -81,54 +93,71 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
       : []),
     {
       src: [tailnet.operatorGroup],
-      dst: [tailnet.vaultTag],
+      dst: vaultServers(environment),
       ip: tcp(P.vault),
       purpose: "operators use Vault: secrets, roles and policies",
     },
   ];
 }
 
-function clusterGrants({ tailnet }: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
-  const agents = [tags.app, tags.server];
+function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
+  const [servers, agents, consul] = [nomadServers(environment), consulAgents(environment), consulServers(environment)];
+  const verifiers = unique([...consul, ...vaultServers(environment)]);
+  const who = environment.vault ? "Consul and Vault" : "Consul servers";
+  const otherApiPorts = consulApiPorts(environment).filter((port) => port < P.consulHttp || port > P.consulGrpcTls);
   const gossip = [...tcp(P.consulSerfLan), ...udp(P.consulSerfLan)];
   return [
     {
-      src: [tags.server],
-      dst: [tags.server],
+      src: servers,
+      dst: servers,
       ip: [...tcp(`${P.nomadHttp}-${P.nomadSerf}`), ...udp(P.nomadSerf)],
       purpose: "Nomad servers replicate, gossip and forward requests to the leader",
     },
     {
-      src: [tags.app],
-      dst: [tags.server],
+      src: nomadClients(environment),
+      dst: servers,
       ip: tcp(P.nomadRpc),
       purpose: "Nomad clients heartbeat and fetch their work",
     },
     { src: agents, dst: agents, ip: gossip, purpose: "Consul agents gossip with each other" },
     {
       src: agents,
-      dst: [tailnet.consulTag],
-      ip: [...tcp(P.consulRpc, P.consulSerfLan, `${P.consulHttp}-${P.consulGrpcTls}`), ...udp(P.consulSerfLan)],
+      dst: consul,
+      ip: [
+        ...tcp(P.consulRpc, P.consulSerfLan, `${P.consulHttp}-${P.consulGrpcTls}`, ...otherApiPorts),
+        ...udp(P.consulSerfLan),
+      ],
       purpose: "Consul agents reach their servers; the worker renews its lease",
     },
-    { src: [tailnet.consulTag], dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
+    { src: consul, dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
+    // Among servers that are all elsewhere, the operator's own rules are not touched by tagging.
+    ...(consulServersOnNodes(environment).length > 0
+      ? [
+          {
+            src: consul,
+            dst: consul,
+            ip: [...tcp(`${P.consulRpc}-${P.consulSerfWan}`), ...udp(`${P.consulSerfLan}-${P.consulSerfWan}`)],
+            purpose: "Consul servers replicate and gossip, whether their nodes are tagged yet or not",
+          },
+        ]
+      : []),
     {
       src: [tags.app],
-      dst: [tailnet.vaultTag],
+      dst: vaultServers(environment),
       ip: tcp(P.vault),
       purpose: "tasks read their secrets by workload identity",
     },
     {
-      src: unique([tailnet.consulTag, tailnet.vaultTag]),
+      src: verifiers,
       dst: [tags.server],
       ip: tcp(P.nomadHttp),
-      purpose: "Consul and Vault fetch the keys (JWKS) that verify workload identities",
+      purpose: `${who} fetch the keys (JWKS) that verify workload identities`,
     },
     {
-      src: unique([tailnet.consulTag, tailnet.vaultTag]),
+      src: verifiers,
       dst: [tags.app],
       ip: DNS,
-      purpose: "Consul and Vault resolve the health-checked name under which they fetch them",
+      purpose: `${who} resolve the health-checked name under which they fetch them`,
     },
   ];
 }
@@ -178,12 +207,11 @@ export function legacyPorts({ legacy }: TailnetEnvironment): {
 } {
   const { frontend, api, rlService } = legacy.ports;
   const convex = new URL(legacy.convexUrl);
-  const convexPort = Number(convex.port || (convex.protocol === "https:" ? 443 : 80));
   const gateway = [frontend, api, rlService];
   return {
     gateway,
     users: [frontend, api],
-    operators: [...gateway, ...(convex.hostname === legacy.host.tailnetAddress ? [convexPort] : [])],
+    operators: [...gateway, ...(convex.hostname === legacy.host.tailnetAddress ? [portOfUrl(convex)] : [])],
   };
 }
 
@@ -217,24 +245,24 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
   return [
     {
       src: [tags.app],
-      dst: [tags.legacy],
+      dst: legacyHost(environment),
       ip: tcp(...own.gateway),
       purpose: "the gateway reaches the legacy processes until traffic is switched",
     },
     {
       src: [tailnet.userGroup],
-      dst: [tags.legacy],
+      dst: legacyHost(environment),
       ip: tcp(...own.users),
       purpose: "users keep the legacy app until it is retired",
     },
     {
       src: [tailnet.operatorGroup],
-      dst: [tags.legacy],
+      dst: legacyHost(environment),
       ip: tcp(sshPort(legacy.host.ssh), ...own.operators),
       purpose: "operators start and stop the legacy processes and export their data",
     },
     {
-      src: [tags.legacy],
+      src: legacyHost(environment),
       dst: [tags.app],
       ip: [...tcp(ports.convex, ports.convexSite), ...DNS],
       purpose: "the legacy processes use the moved Convex, by its name",
@@ -242,7 +270,7 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     ...(dataMove.timescale
       ? [
           {
-            src: [tags.legacy],
+            src: legacyHost(environment),
             dst: [tags.db],
             ip: tcp(ports.postgres),
             purpose: "the legacy host copies its Postgres into the platform's, and uses it from then on",
@@ -250,9 +278,9 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
         ]
       : []),
     {
-      src: [tags.legacy],
-      dst: [tailnet.consulTag],
-      ip: tcp(P.consulHttp, P.consulHttps),
+      src: legacyHost(environment),
+      dst: consulApiHosts(environment),
+      ip: tcp(...consulApiPorts(environment)),
       purpose: "the legacy worker holds the lease while it owns trading",
     },
   ];

@@ -3,16 +3,32 @@
  * policy changes. Written by hand: tests derived from the grants would agree with any
  * mistake in them.
  *
- * Tests name tags, never addresses: before the first deploy the nodes carry no tag
- * yet, and a test that depends on a device would refuse the policy that tags need.
- * A test entry asks about the platform's tags or about others', never both at once:
- * merge.ts tells by the tags who owns the entry.
+ * Before the first deploy the nodes carry no tag yet, and a test that depends on a device would refuse
+ * the policy that tags need. So a test names an address only to accept what a grant gives to that address.
+ * An entry without an address or a shared tag asks about the platform's tags or about others', never both:
+ * merge.ts tells by the tags who owns it.
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
 import type { AccessTest, TailnetEnvironment, TailnetTags } from "./policy";
+import {
+  consulAgents,
+  consulApiHosts,
+  consulApiPorts,
+  consulServers,
+  consulServersOnNodes,
+  isAddress,
+  legacyHost,
+  nomadClients,
+  nomadServers,
+  unique,
+  vaultServers,
+} from "./selectors";
 
-const at = (tag: string, ...ports: readonly number[]): string[] => [...new Set(ports)].map((port) => `${tag}:${port}`);
+const at = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
+  [hosts].flat().flatMap((host) => unique(ports).map((port) => `${host}:${port}`));
+/** What a machine that is named by address is denied depends on the operator's rules for its owner. */
+const tagsAmong = (selectors: readonly string[]): string[] => unique(selectors.filter((it) => !isAddress(it)));
 const accept = (src: string, proto: "tcp" | "udp", ...targets: readonly string[]): AccessTest => ({
   src,
   proto,
@@ -30,6 +46,41 @@ export function accessTests(environment: TailnetEnvironment, tags: TailnetTags):
     ...clusterTests(environment, tags),
     ...refusedTests(environment, tags),
     ...legacyTests(environment, tags),
+  ].filter(({ accept = [], deny = [] }) => accept.length + deny.length > 0);
+}
+
+/** The Consul servers as a denial can name them: those on the nodes by the nodes' tag. */
+function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[] {
+  return tagsAmong([
+    ...consulServers(environment),
+    ...(consulServersOnNodes(environment).length > 0 ? [tags.server] : []),
+  ]);
+}
+
+const vaultDenied = (environment: TailnetEnvironment): string[] => at(tagsAmong(vaultServers(environment)), P.vault);
+
+/** Consul and Vault, for a source that may reach neither. The platform's tags get an entry of their own. */
+function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
+  const ports = [P.consulRpc, ...consulApiPorts(environment)];
+  const consul = consulTags(environment, tags);
+  return [
+    deny(
+      src,
+      "tcp",
+      ...vaultDenied(environment),
+      ...at(
+        consul.filter((tag) => tag !== tags.server),
+        ...ports,
+      ),
+    ),
+    deny(
+      src,
+      "tcp",
+      ...at(
+        consul.filter((tag) => tag === tags.server),
+        ...ports,
+      ),
+    ),
   ];
 }
 
@@ -61,12 +112,7 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
             ...at(tags.witness, ...ssh, P.nomadHttp),
           ),
           deny(user, "udp", ...at(tags.server, P.nomadSerf), ...at(tags.app, P.consulSerfLan)),
-          deny(
-            user,
-            "tcp",
-            ...at(tailnet.vaultTag, P.vault),
-            ...at(tailnet.consulTag, P.consulRpc, P.consulHttp, P.consulHttps),
-          ),
+          ...denyStores(user, environment, tags),
         ];
   // Tailscale's tests do not count an owner or administrator as a member, so only a group can be tested for what is reachable.
   const userReach = user?.startsWith("group:")
@@ -81,7 +127,7 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
     accept(
       operator,
       "tcp",
-      ...at(tags.server, ...ssh, P.nomadHttp),
+      ...at(nomadServers(environment), ...ssh, P.nomadHttp),
       ...at(
         tags.app,
         ports.frontend,
@@ -96,21 +142,36 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
       ),
     ),
     accept(operator, "udp", ...at(tags.app, P.dns)),
-    accept(operator, "tcp", ...at(tailnet.consulTag, P.consulHttp, P.consulHttps), ...at(tailnet.vaultTag, P.vault)),
+    accept(
+      operator,
+      "tcp",
+      ...at(consulApiHosts(environment), ...consulApiPorts(environment)),
+      ...at(vaultServers(environment), P.vault),
+    ),
     deny(operator, "tcp", ...data, ...at(tags.server, P.nomadRpc, P.nomadSerf)),
   ];
 }
 
-function clusterTests({ tailnet, ports }: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
-  const consulPorts = [P.consulRpc, P.consulSerfLan, P.consulHttp, P.consulHttps, P.consulGrpc, P.consulGrpcTls];
-  const gossip = [...at(tags.app, P.consulSerfLan), ...at(tags.server, P.consulSerfLan)];
+function clusterTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
+  const { ports } = environment;
+  const [servers, consul, vault] = [nomadServers(environment), consulServers(environment), vaultServers(environment)];
+  const consulPorts = [P.consulRpc, P.consulSerfLan, ...consulApiPorts(environment), P.consulGrpc, P.consulGrpcTls];
+  const gossip = at(consulAgents(environment), P.consulSerfLan);
+  const otherClients = nomadClients(environment).filter((client) => client !== tags.app);
+  const amongConsulServers = consulServersOnNodes(environment).length > 0 ? consul : [];
   return [
-    accept(tags.server, "tcp", ...at(tags.server, P.nomadHttp, P.nomadRpc, P.nomadSerf), ...gossip),
-    accept(tags.server, "udp", ...at(tags.server, P.nomadSerf), ...gossip),
+    ...servers.flatMap((src) => [
+      accept(src, "tcp", ...at(servers, P.nomadHttp, P.nomadRpc, P.nomadSerf), ...gossip),
+      accept(src, "udp", ...at(servers, P.nomadSerf), ...gossip),
+    ]),
+    ...otherClients.flatMap((src) => [
+      accept(src, "tcp", ...at(servers, P.nomadRpc), ...gossip),
+      accept(src, "udp", ...gossip),
+    ]),
     accept(
       tags.app,
       "tcp",
-      ...at(tags.server, P.nomadRpc),
+      ...at(servers, P.nomadRpc),
       ...at(
         tags.app,
         ports.frontend,
@@ -126,14 +187,24 @@ function clusterTests({ tailnet, ports }: TailnetEnvironment, tags: TailnetTags)
       ...gossip,
     ),
     accept(tags.app, "udp", ...at(tags.app, P.dns), ...gossip),
-    accept(tags.app, "tcp", ...at(tailnet.consulTag, ...consulPorts), ...at(tailnet.vaultTag, P.vault)),
-    accept(tags.app, "udp", ...at(tailnet.consulTag, P.consulSerfLan)),
-    accept(tags.server, "tcp", ...at(tailnet.consulTag, ...consulPorts)),
-    accept(tags.server, "udp", ...at(tailnet.consulTag, P.consulSerfLan)),
-    accept(tailnet.consulTag, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns), ...gossip),
-    accept(tailnet.consulTag, "udp", ...at(tags.app, P.dns), ...gossip),
-    accept(tailnet.vaultTag, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns)),
-    accept(tailnet.vaultTag, "udp", ...at(tags.app, P.dns)),
+    accept(tags.app, "tcp", ...at(consul, ...consulPorts), ...at(vault, P.vault)),
+    accept(tags.app, "udp", ...at(consul, P.consulSerfLan)),
+    ...[...servers, ...otherClients].flatMap((src) => [
+      accept(src, "tcp", ...at(consul, ...consulPorts)),
+      accept(src, "udp", ...at(consul, P.consulSerfLan)),
+    ]),
+    ...consul.flatMap((src) => [
+      accept(src, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns), ...gossip),
+      accept(src, "udp", ...at(tags.app, P.dns), ...gossip),
+    ]),
+    ...amongConsulServers.flatMap((src) => [
+      accept(src, "tcp", ...at(consul, P.consulRpc, P.consulSerfLan, P.consulSerfWan)),
+      accept(src, "udp", ...at(consul, P.consulSerfLan, P.consulSerfWan)),
+    ]),
+    ...vault.flatMap((src) => [
+      accept(src, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns)),
+      accept(src, "udp", ...at(tags.app, P.dns)),
+    ]),
   ];
 }
 
@@ -159,10 +230,10 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
     // The witness carries both tags, and neither gives it a way to the app or to secrets.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
-      deny(src, "tcp", ...at(tailnet.vaultTag, P.vault)),
+      deny(src, "tcp", ...vaultDenied(environment)),
     ]),
     // Consul and Vault verify identities; they are no clients of the app.
-    ...[...new Set([tailnet.consulTag, tailnet.vaultTag])].map((src) =>
+    ...tagsAmong([...consulServers(environment), ...vaultServers(environment)]).map((src) =>
       deny(src, "tcp", ...app, ...data, ...at(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
     ),
     // The machine that plans a pull request runs that request's code. It reaches Nomad's API, with a read-only token, and nothing else.
@@ -170,12 +241,7 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
       ? [
           accept(tailnet.reviewTag, "tcp", ...at(tags.server, P.nomadHttp)),
           deny(tailnet.reviewTag, "tcp", ...app, ...data, ...at(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
-          deny(
-            tailnet.reviewTag,
-            "tcp",
-            ...at(tailnet.vaultTag, P.vault),
-            ...at(tailnet.consulTag, P.consulRpc, P.consulHttp, P.consulHttps),
-          ),
+          ...denyStores(tailnet.reviewTag, environment, tags),
         ]
       : []),
     // Any other device of the tailnet, and with it every rule for "*" or for all tagged devices.
@@ -187,6 +253,11 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
       ...server,
       ...at(tags.witness, ...ssh, P.nomadHttp),
       ...at(tags.app, ...ssh, P.dns, P.consulSerfLan),
+      ...at(
+        consulServersOnNodes(environment).length > 0 ? tags.server : [],
+        P.consulRpc,
+        ...consulApiPorts(environment),
+      ),
     ),
     deny(tags.stranger, "udp", ...at(tags.app, P.dns, P.consulSerfLan), ...at(tags.server, P.nomadSerf)),
   ];
@@ -205,33 +276,36 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
       accept(tailnet.operatorGroup, "tcp", ...at(tags.app, ...own.operators)),
     ];
   }
-  return [
-    accept(tags.app, "tcp", ...at(tags.legacy, ...own.gateway)),
-    deny(tags.app, "tcp", ...at(tags.legacy, sshPort(legacy.host.ssh))),
-    ...(group ? [accept(group, "tcp", ...at(tags.legacy, ...own.users))] : []),
+  const [host] = legacyHost(environment);
+  const tests = [
+    accept(tags.app, "tcp", ...at(host, ...own.gateway)),
+    deny(tags.app, "tcp", ...at(host, sshPort(legacy.host.ssh))),
+    ...(group ? [accept(group, "tcp", ...at(host, ...own.users))] : []),
     ...(user
       ? [
           deny(
             user,
             "tcp",
-            ...at(tags.legacy, sshPort(legacy.host.ssh), ...own.operators.filter((port) => !own.users.includes(port))),
+            ...at(host, sshPort(legacy.host.ssh), ...own.operators.filter((port) => !own.users.includes(port))),
           ),
         ]
       : []),
-    accept(tailnet.operatorGroup, "tcp", ...at(tags.legacy, sshPort(legacy.host.ssh), ...own.operators)),
-    accept(tags.legacy, "tcp", ...at(tags.app, ports.convex, ports.convexSite, P.dns)),
-    accept(tags.legacy, "udp", ...at(tags.app, P.dns)),
-    accept(tags.legacy, "tcp", ...at(tailnet.consulTag, P.consulHttp, P.consulHttps)),
+    accept(tailnet.operatorGroup, "tcp", ...at(host, sshPort(legacy.host.ssh), ...own.operators)),
+    accept(host, "tcp", ...at(tags.app, ports.convex, ports.convexSite, P.dns)),
+    accept(host, "udp", ...at(tags.app, P.dns)),
+    accept(host, "tcp", ...at(consulApiHosts(environment), ...consulApiPorts(environment))),
     deny(
-      tags.legacy,
+      host,
       "tcp",
       ...at(tags.server, ...serverSshPorts(environment), P.nomadHttp, P.nomadRpc, P.nomadSerf),
       ...at(tags.db, ports.objectstore, ...(dataMove.timescale ? [] : [ports.postgres])),
       ...at(tags.app, ports.rlService, DYNAMIC.min, DYNAMIC.max),
     ),
-    ...(dataMove.timescale ? [accept(tags.legacy, "tcp", ...at(tags.db, ports.postgres))] : []),
-    deny(tags.legacy, "udp", ...at(tags.server, P.nomadSerf)),
-    deny(tags.legacy, "tcp", ...at(tailnet.vaultTag, P.vault)),
-    deny(tags.stranger, "tcp", ...at(tags.legacy, sshPort(legacy.host.ssh), ...own.operators)),
+    ...(dataMove.timescale ? [accept(host, "tcp", ...at(tags.db, ports.postgres))] : []),
+    deny(host, "udp", ...at(tags.server, P.nomadSerf)),
+    deny(host, "tcp", ...vaultDenied(environment)),
+    deny(tags.stranger, "tcp", ...at(host, sshPort(legacy.host.ssh), ...own.operators)),
   ];
+  // A host that keeps its user's identity has whatever else the operator's rules give that user.
+  return isAddress(host) ? tests.filter((test) => !test.deny) : tests;
 }

@@ -1,5 +1,12 @@
 /** The tailnet's part of the platform: policy, tags of the nodes, DNS, and the witness's way in. */
-import { TerraformLocal, Token, dependable, type ITerraformDependable, type TerraformResource } from "cdktf";
+import {
+  TerraformLocal,
+  TerraformStack,
+  Token,
+  dependable,
+  type ITerraformDependable,
+  type TerraformResource,
+} from "cdktf";
 import { Construct } from "constructs";
 import { Acl } from "../../bindings/tailscale/acl";
 import { DataTailscaleAcl } from "../../bindings/tailscale/data-tailscale-acl";
@@ -10,17 +17,19 @@ import { DnsSplitNameservers } from "../../bindings/tailscale/dns-split-nameserv
 import { TailnetKey } from "../../bindings/tailscale/tailnet-key";
 import { Duration } from "../../contracts/units";
 import type { AppNode } from "../../environments/schema";
-import { MERGE, mergeLocals } from "./merge";
+import { expression, local, LOCAL } from "./expressions";
+import { mergeLocals } from "./merge";
+import { lapsingRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
 import {
   appNodeTags,
   deviceName,
-  renderedPolicy,
   tailnetPolicy,
   witnessTags,
   type TailnetEnvironment,
   type TailnetPolicy,
 } from "./policy";
 import { policyErrors } from "./policy-errors";
+import { createsWitnessKey } from "./requirements";
 import { lastingKeyDescription } from "./witness-name";
 import { TerraformData } from "../state/terraform-data";
 
@@ -36,18 +45,20 @@ export interface TailnetProps {
   readonly witnessKeyLife?: Duration;
 }
 
+/** A machine that is on the tailnet before the first deploy. */
+type ExistingDevice = Pick<AppNode, "name" | "tailnetName" | "tailnetAddress"> & {
+  /** Where the environment describes it. */
+  readonly setting: string;
+  readonly tags: readonly string[];
+};
+
 /** Expects the tailscale provider in its stack. */
 export class Tailnet extends Construct {
   /** The merged policy. Resources that carry one of its tags, or need one of its paths, depend on it. */
   readonly policy: ITerraformDependable;
-  /** The nodes have their tags, and their keys do not expire. */
+  /** The nodes, and an existing witness, have their tags, and their keys do not expire. */
   readonly nodes: ITerraformDependable[];
-  /** Single-use key with which the witness joins. A token: the value exists only at apply, and in the state. */
-  readonly witnessAuthKey: string;
-  /** Terraform address of the key, for resources that are replaced with it. */
-  readonly witnessKey: string;
-  /** When the key was made, RFC 3339: a witness that joined earlier is not the one that was just made. */
-  readonly witnessAuthKeyCreatedAt: string;
+  private readonly key?: TailnetKey;
   /** Everything but the policy, which only adds access. */
   private readonly deviceChanges: TerraformResource[] = [];
 
@@ -60,8 +71,9 @@ export class Tailnet extends Construct {
     const rules = tailnetPolicy(environment);
     this.node.addValidation({ validate: () => policyErrors(rules) });
 
-    const policy = this.mergedPolicy(environment, rules);
-    this.nodes = environment.nodes.map((node) => this.tag(environment, node, rules, policy));
+    const policy = this.mergedPolicy(environment);
+    this.policy = policy;
+    this.nodes = existingDevices(environment).map((device) => this.tag(environment, device, rules, policy));
 
     // headscale has split DNS in its own configuration (dns.nameservers.split), and no API for it.
     if (!environment.tailnet.controlServer)
@@ -74,7 +86,8 @@ export class Tailnet extends Construct {
         }),
       );
 
-    const key = new TailnetKey(this, "witness-key", {
+    if (!createsWitnessKey(environment)) return;
+    this.key = new TailnetKey(this, "witness-key", {
       description: witnessKeyDescription ?? lastingKeyDescription(environment),
       reusable: false,
       // The witness is a voter: it stays known to the tailnet while it is off.
@@ -86,11 +99,31 @@ export class Tailnet extends Construct {
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
-    this.deviceChanges.push(key);
-    this.policy = policy;
-    this.witnessKey = `${key.terraformResourceType}.${key.friendlyUniqueId}`;
-    this.witnessAuthKey = key.key;
-    this.witnessAuthKeyCreatedAt = key.createdAt;
+    this.deviceChanges.push(this.key);
+  }
+
+  /** Single-use key with which the witness joins. A token: the value exists only at apply, and in the state. */
+  get witnessAuthKey(): string {
+    return this.requireKey().key;
+  }
+
+  /** Terraform address of the key, for resources that are replaced with it. */
+  get witnessKey(): string {
+    const key = this.requireKey();
+    return `${key.terraformResourceType}.${key.friendlyUniqueId}`;
+  }
+
+  /** When the key was made, RFC 3339: a witness that joined earlier is not the one that was just made. */
+  get witnessAuthKeyCreatedAt(): string {
+    return this.requireKey().createdAt;
+  }
+
+  private requireKey(): TailnetKey {
+    if (this.key) return this.key;
+    throw new Error(
+      "witness.tailnetName says that the witness is on the tailnet already, so there is no auth key for it to join with. " +
+        "Fix: remove witness.tailnetName, or set vultr.enabled to false.",
+    );
   }
 
   /** Holds back tags, split DNS and the witness's key: a tag or a nameserver can cut off what runs on a node today. */
@@ -99,27 +132,18 @@ export class Tailnet extends Construct {
       resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
   }
 
-  private mergedPolicy(environment: TailnetEnvironment, rules: TailnetPolicy): Acl {
+  private mergedPolicy(environment: TailnetEnvironment): Acl {
     const live = new DataTailscaleAcl(this, "live-policy");
-    const source = `data.tailscale_acl.${live.friendlyUniqueId}`;
-    const addresses = [
-      ...environment.nodes.map((node) => node.tailnetAddress),
-      ...(environment.witness.tailnetAddress ? [environment.witness.tailnetAddress] : []),
-    ];
-    const locals = mergeLocals({
-      json: `${source}.json`,
-      hujson: `${source}.hujson`,
-      // Tailscale tests a tag by itself. headscale tests the devices that carry it, and before the first deploy there are none.
-      policy: { ...renderedPolicy(rules), ...(environment.tailnet.controlServer ? { tests: [] } : {}) },
-      ownedTags: rules.ownedTags,
-      exitNodes: rules.exitNodes,
-      peerTags: [environment.tailnet.consulTag, environment.tailnet.vaultTag],
-      nodeAddresses: addresses,
-    });
+    const devices = new DataTailscaleDevices(this, "all-devices");
+    const locals = {
+      ...mergeLocals(environment, `data.tailscale_acl.${live.friendlyUniqueId}`),
+      ...operatorRuleLocals(environment, `data.tailscale_devices.${devices.friendlyUniqueId}.devices`),
+    };
     for (const [name, value] of Object.entries(locals)) {
-      const logicalId = MERGE[name as keyof typeof MERGE];
+      const logicalId = LOCAL[name as keyof typeof LOCAL];
       new TerraformLocal(this, logicalId, value).overrideLogicalId(logicalId);
     }
+    TerraformStack.of(this).addOverride("check.tailnet-rules-after-tagging.assert", lapsingRulesWarning(environment));
 
     // Keeps the policy as it was before the first deploy, in case the operator wants it back.
     const found = new TerraformData(this, "policy-as-found", {
@@ -128,25 +152,17 @@ export class Tailnet extends Construct {
     });
 
     return new Acl(this, "policy", {
-      acl: `\${local.${MERGE.policy}}`,
+      acl: expression(local("policy")),
       // Merged above, so nothing of the operator's is overwritten.
       overwriteExistingContent: true,
       // The reset would be to allow-all.
       resetAclOnDestroy: false,
       dependsOn: [found],
-      lifecycle: {
-        precondition: [
-          {
-            condition: `\${can(local.${MERGE.sections}.acls) || can(local.${MERGE.sections}.grants)}`,
-            errorMessage: IMPLICIT_ALLOW_ALL,
-          },
-          { condition: `\${length(local.${MERGE.wideRules}) == 0}`, errorMessage: WIDE_RULES },
-        ],
-      },
+      lifecycle: { precondition: policyPreconditions(environment) },
     });
   }
 
-  private tag(environment: TailnetEnvironment, node: AppNode, rules: TailnetPolicy, policy: Acl): DeviceKey {
+  private tag(environment: TailnetEnvironment, node: ExistingDevice, rules: TailnetPolicy, policy: Acl): DeviceKey {
     const name = deviceName(environment, node);
     // Read at plan: if it waited for the policy, the device would be unknown, and its tags would be taken off and put on again.
     // The provider itself filters by prefix: headscale knows no filter by name.
@@ -160,21 +176,22 @@ export class Tailnet extends Construct {
               `The tailnet has no device ${name} with the address ${node.tailnetAddress}, ` +
               `but \${jsonencode({ for device in self.devices : device.name => device.addresses })}. ` +
               `Certificates, DNS and the agents' addresses would name a machine that is not ${node.name}. ` +
-              `Correct nodes[].tailnetAddress or nodes[].tailnetName of the environment, or join the machine to the tailnet.`,
+              `Correct ${node.setting}.tailnetAddress or ${node.setting}.tailnetName of the environment, or join the machine to the tailnet.`,
           },
         ],
       },
     });
     const device = `${found(`data.tailscale_devices.${devices.friendlyUniqueId}`, name)}[0]`;
     const deviceId = `\${${device}.node_id}`;
-    const owned = JSON.stringify(rules.ownedTags);
+    const kept = `[for tag in ${tagsOf(device)} : tag if !contains(${JSON.stringify(rules.ownedTags)}, tag)]`;
+    const wanted = `distinct(concat(${kept}, ${JSON.stringify(node.tags)}))`;
+    const client = environment.tailnet.oauthClientTag;
     const tags = new DeviceTags(this, `tags-${node.name}`, {
       deviceId,
       // Tags that others put on the device stay, and so do the rights that others grant to those tags.
-      tags: Token.asList(
-        `\${concat([for tag in ${device}.tags : tag if !contains(${owned}, tag)], ${JSON.stringify(appNodeTags(environment, node))})}`,
-      ),
+      tags: Token.asList(expression(wanted)),
       dependsOn: [policy],
+      ...(client && { lifecycle: { precondition: [clientOwnsTags(client, node.name, tagsOf(device), wanted)] } }),
     });
     this.deviceChanges.push(tags);
     // Only a device that joined by a tagged key has no key expiry. An older node would drop out of the cluster when its key expires.
@@ -182,22 +199,35 @@ export class Tailnet extends Construct {
   }
 }
 
+function existingDevices(environment: TailnetEnvironment): ExistingDevice[] {
+  const { name, tailnetName, tailnetAddress } = environment.witness;
+  return [
+    ...environment.nodes.map((node) => ({ ...node, setting: "nodes[]", tags: appNodeTags(environment, node) })),
+    ...(tailnetName && tailnetAddress
+      ? [{ name, tailnetName, tailnetAddress, setting: "witness", tags: witnessTags(environment) }]
+      : []),
+  ];
+}
+
+/** The API sets all tags of a device at once, and an OAuth client may set only its own tag and those that it owns. */
+function clientOwnsTags(
+  client: string,
+  name: string,
+  present: string,
+  wanted: string,
+): { condition: string; errorMessage: string } {
+  const owners = `${local("merged")}.tagOwners`;
+  const unowned = `[for tag in ${wanted} : tag if tag != "${client}" && !try(contains(${owners}[tag], "${client}"), false)]`;
+  return {
+    condition: expression(`sort(${present}) == sort(${wanted}) || length(${unowned}) == 0`),
+    errorMessage:
+      `${name} already has ${expression(`join(", ", ${unowned})`)}, which the OAuth client's ${client} does not own. ` +
+      `Tagging keeps a device's tags by setting them again, which this client may not do. ` +
+      `Fix: in the admin console (Access controls), add "${client}" to the tagOwners of each, then deploy again.`,
+  };
+}
+
 /** The devices of a data source that have this very name, as an expression. */
 function found(source: string, name: string): string {
   return `[for device in ${source}.devices : device if device.name == "${name}"]`;
 }
-
-const IMPLICIT_ALLOW_ALL = [
-  'The tailnet\'s policy has neither a "grants" nor an "acls" section, which to Tailscale means that every device may reach every other.',
-  "The platform's grants would end that, and cut every connection that other users rely on.",
-  'In the admin console (Access controls), write down what those users need as grants; if it is nothing, add "grants": []. Then deploy again.',
-].join(" ");
-
-const WIDE_RULES = [
-  "The tailnet's policy has rules, outside the platform's own, that open its nodes:",
-  `\${join(" ", local.${MERGE.wideRules})}`,
-  "A rule can only add access. These open Postgres, Convex, Nomad and SSH to everybody whom they name, against the platform's own grants.",
-  "In the admin console (Access controls), narrow each to the groups, tags or addresses that it is meant for, " +
-    "or move what it grants about the platform's tags into the environment. Then deploy again.",
-  'For the default rule from "*" to "*", that is often {"src": ["autogroup:member"], "dst": ["autogroup:self"], "ip": ["*"]} and one grant for each machine that is shared.',
-].join("\n");

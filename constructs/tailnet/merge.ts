@@ -6,149 +6,139 @@
  * a prefix: `gvfx` and `gvfx-staging` share a tailnet. Ours are
  * - tag owners of our tags, and the groups whose members the environment lists;
  * - approval of our tags as exit nodes;
- * - grants whose every destination is one of our tags, and those equal to one of ours;
- * - tests that ask about our tags alone, those that speak as one of our tags or groups
- *   about ours or our peers' (Consul, Vault), and those equal to one of ours.
- * So a grant from our tags to other tags stays when we no longer render it: it looks like
+ * - grants and tests that carry our marker, and those equal to one of ours;
+ * - grants for one of our ports whose every destination is one of our tags;
+ * - tests that ask about our tags alone, and those that speak as one of our tags or groups
+ *   about ours or our peers' (Consul, Vault).
+ * The tags of `tailnet.tags` are not ours in this sense: the operator's owners and rules for them stay.
+ * An unmarked grant from our tags to other tags stays when we no longer render it: it looks like
  * one of the operator's own, and only the operator can remove it.
  * Our entries keep their place when nothing in them changes, so a second environment's
  * deploy reorders nothing in the first one's next plan. A policy that needs no change is
  * passed through as its author wrote it, comments included.
  */
-import type { RenderedPolicy } from "./policy";
-import { holds, nodesOfSets, type Reach } from "./reach";
+import {
+  bind,
+  expression,
+  hostOf,
+  listSection,
+  local,
+  lowerKeys,
+  mapSection,
+  ours,
+  overlaps,
+  portRanges,
+  type Locals,
+} from "./expressions";
+import { renderedPolicy, tailnetPolicy, type RenderedPolicy, type TailnetEnvironment } from "./policy";
+import { platformPorts, type PortRange } from "./ports";
 
-export interface MergeInput {
-  /** HCL expression of the live policy as JSON text. */
-  readonly json: string;
-  /** HCL expression of the live policy as its author wrote it. */
-  readonly hujson: string;
-  readonly policy: RenderedPolicy;
-  readonly ownedTags: readonly string[];
-  /** Those of them whose devices may be exit nodes. */
+/** The platform's entries, and what tells them from the operator's. */
+export interface MergeSubject extends RenderedPolicy {
+  readonly tags: readonly string[];
+  readonly sharedTags: readonly string[];
+  readonly marker: string;
+  /** Tag of the OAuth client, if any: it must own a shared tag to apply it. */
+  readonly clientTags: readonly string[];
+  /** Tags whose devices may be exit nodes. */
   readonly exitNodes: readonly string[];
   /** Tags of others that the platform's own tests ask about. */
-  readonly peerTags: readonly string[];
-  /** Tailnet addresses of the nodes: a rule for a range around them opens them too. */
-  readonly nodeAddresses: readonly string[];
+  readonly peers: readonly string[];
+  readonly ports: readonly PortRange[];
 }
 
-/** Locals by name; each refers to the others as `local.<name>`. */
-export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
+export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
+  const { consulTag, vaultTag, oauthClientTag, controlServer } = environment.tailnet;
+  const policy = tailnetPolicy(environment);
+  return {
+    ...renderedPolicy(policy),
+    // Tailscale tests a tag by itself. headscale tests the devices that carry it, and before the first deploy there are none.
+    ...(controlServer ? { tests: [] } : {}),
+    tags: policy.ownedTags,
+    sharedTags: policy.sharedTags,
+    marker: policy.marker,
+    clientTags: oauthClientTag ? [oauthClientTag] : [],
+    exitNodes: policy.exitNodes,
+    peers: [consulTag, vaultTag].flatMap((tag) => tag ?? []),
+    ports: platformPorts(environment, policy),
+  };
+}
 
-/** Names of the locals, the same in every stack. */
-export const MERGE = {
-  ours: "tailnet_ours",
-  live: "tailnet_live",
-  sections: "tailnet_sections",
-  liveGrants: "tailnet_live_grants",
-  liveTests: "tailnet_live_tests",
-  grants: "tailnet_grants",
-  tests: "tailnet_tests",
-  /** Whose devices are approved as exit nodes by themselves. */
-  exitNodes: "tailnet_exit_nodes",
-  merged: "tailnet_merged",
-  /** The text to post. */
-  policy: "tailnet_policy",
-  /** Which of our addresses each IP set holds. */
-  ipSets: "tailnet_ip_sets",
-  /** Rules of others that open our nodes all the same, as JSON texts. */
-  wideRules: "tailnet_wide_rules",
-} as const;
-
-/** Sections that are merged entry by entry; Tailscale reads section names without regard to case. */
+/** Sections that are merged entry by entry. */
 const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
 
-/** Begins every tailnet's IPv6 range, and stands for the nodes' own IPv6 addresses, which the environment does not name. */
-const TAILNET_IPV6 = "fd7a:115c:a1e0::";
-
-const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
-const list = (section: string): string => `try([for entry in local.${MERGE.sections}.${section} : entry], [])`;
-const map = (section: string): string =>
-  `try({for key, value in local.${MERGE.sections}.${section} : key => value}, {})`;
-const ours = (field: string): string => `local.${MERGE.ours}.${field}`;
-
 /** Live entries as JSON texts, each with whether it is ours. Texts, because Terraform compares and joins lists of one type only. */
-const classified = (section: string, isOurs: string): string => `[for entry in ${list(section)} : {
-  text = jsonencode(entry),
-  ours = contains([for own in ${ours(section)} : jsonencode(own)], jsonencode(entry)) || (${isOurs})
+const classified = (section: string, isOurs: string): string => `[for written in ${listSection(section)} : {
+  text = jsonencode(written),
+  ours = contains([for own in ${ours(section)} : jsonencode(own)], jsonencode(written)) || ${bind("entry", lowerKeys("written"), isOurs)}
 }]`;
 
 /** What the section becomes: as it is when ours is complete in it, otherwise others' entries and then ours. */
-const mergedSection = (liveLocal: string, section: string): string => {
-  const live = `local.${liveLocal}`;
+const mergedSection = (live: string, section: string): string => {
   const own = `[for own in ${ours(section)} : jsonencode(own)]`;
   return `sort([for entry in ${live} : entry.text if entry.ours]) == sort(${own})
     ? compact([for entry in ${live} : entry.text])
     : compact(concat([for entry in ${live} : entry.text if !entry.ours], ${own}))`;
 };
 
-/** Host of an ACL's "host:ports"; IPv6 addresses are in brackets. */
-const aclHost = `trim(try(regex("^(.*):[^:]*$", target)[0], target), "[]")`;
-/** Host of a test's "host:port". */
-const testHost = `try(regex("^(.*):[^:]*$", target)[0], target)`;
-const testTargets = `concat(try(entry.accept, entry.allow, []), try(entry.deny, []))`;
-/** Whether a test asks about these tags and no others. */
-const allTargets = (tags: string): string =>
-  `(length(${testTargets}) > 0 && alltrue([for target in ${testTargets} : contains(${tags}, ${testHost})]))`;
-const reach: Reach = { sections: `local.${MERGE.sections}`, addresses: ours("addresses") };
+const allHostsIn = (tags: string): string =>
+  `(length(hosts) > 0 && alltrue([for host in hosts : contains(${tags}, host)]))`;
 
+const IS_OUR_GRANT = bind(
+  "hosts",
+  "try([for host in entry.dst : host], [])",
+  `contains(hosts, ${ours("marker")}) || (${allHostsIn(ours("tags"))} && anytrue(flatten([
+    for opened in ${portRanges("try([for item in entry.ip : item], [])")} : [for port in ${ours("ports")} : ${overlaps("opened", "port")}]
+  ])))`,
+);
+
+const IS_OUR_TEST = bind(
+  "hosts",
+  `flatten([for key in ["accept", "allow", "deny"] : try([for target in entry[key] : ${hostOf("target")}], [])])`,
+  `contains(hosts, ${ours("marker")}) || ${allHostsIn(ours("tags"))} || (
+    contains(concat(${ours("tags")}, keys(${ours("groups")})), try(entry.src, entry.user, ""))
+    && ${allHostsIn(`concat(${ours("tags")}, ${ours("peers")})`)}
+  )`,
+);
+
+const APPROVED = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
 /** Whether the policy approves exit nodes, before or after: else it gets no section for them. */
-const approves = `length(concat(try(local.${MERGE.sections}.autoapprovers.exitNode, []), ${ours("exitNodes")})) > 0`;
+const APPROVES = `length(concat(${APPROVED}, ${ours("exitNodes")})) > 0`;
 
-export function mergeLocals({
-  json,
-  hujson,
-  policy,
-  ownedTags,
-  exitNodes,
-  peerTags,
-  nodeAddresses,
-}: MergeInput): MergeLocals {
+/** @param source HCL expression of the `tailscale_acl` data source */
+export function mergeLocals(environment: TailnetEnvironment, source: string): Locals {
   return {
-    ours: { ...policy, tags: ownedTags, exitNodes, peers: peerTags, addresses: [...nodeAddresses, TAILNET_IPV6] },
-    live: expression(`jsondecode(${json})`),
-    sections: expression(`{for key, value in local.${MERGE.live} : lower(key) => value}`),
-    liveGrants: expression(
-      classified(
-        "grants",
-        `length(try(entry.dst, [])) > 0 && alltrue([for target in try(entry.dst, []) : contains(${ours("tags")}, target)])`,
-      ),
-    ),
-    liveTests: expression(
-      classified(
-        "tests",
-        `
-      ${allTargets(ours("tags"))}
-      || (contains(concat(${ours("tags")}, keys(${ours("groups")})), try(entry.src, entry.user, "")) && ${allTargets(`concat(${ours("tags")}, ${ours("peers")})`)})`,
-      ),
-    ),
-    grants: expression(mergedSection(MERGE.liveGrants, "grants")),
-    tests: expression(mergedSection(MERGE.liveTests, "tests")),
+    ours: mergeSubject(environment),
+    live: expression(`jsondecode(${source}.json)`),
+    sections: expression(lowerKeys(local("live"))),
+    liveGrants: expression(classified("grants", IS_OUR_GRANT)),
+    liveTests: expression(classified("tests", IS_OUR_TEST)),
+    grants: expression(mergedSection(local("liveGrants"), "grants")),
+    tests: expression(mergedSection(local("liveTests"), "tests")),
     exitNodes: expression(
-      `concat([for tag in try(local.${MERGE.sections}.autoapprovers.exitNode, []) : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
+      `concat([for tag in ${APPROVED} : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
     ),
     merged: expression(`merge(
-      {for key, value in local.${MERGE.live} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
-        && !(lower(key) == "autoapprovers" && ${approves})},
-      {for key, value in { autoApprovers = merge(${map("autoapprovers")}, { exitNode = local.${MERGE.exitNodes} }) } : key => value if ${approves}},
+      {for key, value in ${local("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
+        && !(lower(key) == "autoapprovers" && ${APPROVES})},
+      {for key, value in { autoApprovers = merge(
+        {for key, value in ${mapSection("autoapprovers")} : key => value if lower(key) != "exitnode"},
+        { exitNode = ${local("exitNodes")} }
+      ) } : key => value if ${APPROVES}},
       {
-        tagOwners = merge({for key, value in ${map("tagowners")} : key => value if !contains(${ours("tags")}, key)}, ${ours("tagOwners")}),
-        groups = merge(${map("groups")}, ${ours("groups")}),
-        grants = [for text in local.${MERGE.grants} : jsondecode(text)],
-        tests = [for text in local.${MERGE.tests} : jsondecode(text)]
+        tagOwners = merge(
+          {for tag, owners in ${mapSection("tagowners")} : tag => owners if !contains(concat(${ours("tags")}, [${ours("marker")}]), tag)},
+          ${ours("tagOwners")},
+          {for tag, owners in ${mapSection("tagowners")} :
+            tag => distinct(concat(try([for owner in owners : owner], []), ${ours("clientTags")})) if contains(${ours("sharedTags")}, tag)}
+        ),
+        groups = merge(${mapSection("groups")}, ${ours("groups")}),
+        grants = [for text in ${local("grants")} : jsondecode(text)],
+        tests = [for text in ${local("tests")} : jsondecode(text)]
       }
     )`),
     policy: expression(
-      `jsonencode(local.${MERGE.merged}) == jsonencode(local.${MERGE.live}) ? ${hujson} : jsonencode(local.${MERGE.merged})`,
+      `jsonencode(${local("merged")}) == jsonencode(${local("live")}) ? ${source}.hujson : jsonencode(${local("merged")})`,
     ),
-    ipSets: expression(nodesOfSets(reach)),
-    wideRules: expression(`[for rule in concat(
-      [for entry in ${list("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${aclHost}] }],
-      [for entry in local.${MERGE.liveGrants} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) } if !entry.ours && length(try(jsondecode(entry.text).ip, [])) > 0]
-    ) : rule.text if anytrue([for target in rule.hosts :
-      contains(concat(["*", "autogroup:tagged"], ${ours("tags")}), target)
-      || anytrue([for address in ${reach.addresses} : ${holds("target", "address", `local.${MERGE.ipSets}`, reach)}])
-    ])]`),
   };
 }

@@ -1,29 +1,38 @@
 /** Who is on the tailnet, as the policy knows them. */
-import { appNodeTags, legacyHasOwnHost, tailnetTags, witnessTags, type TailnetEnvironment } from "./policy";
+import { appNodeTags, legacyHasOwnHost, legacyIsTagged, witnessTags, type TailnetEnvironment } from "./policy";
+import { adoptedClients, legacyHost, unique } from "./selectors";
 
 export interface Party {
   readonly name: string;
   readonly address: string;
-  /** Tags, groups and users that it is; it has the rights of all of them. */
+  /** Tags, groups and users that it is; it has the rights of all of them, and those granted to its address. */
   readonly known: readonly string[];
+  /** It keeps an identity that the environment does not know, so the operator's own rules apply to it as well. */
+  readonly keepsIdentity?: boolean;
 }
 
-/** The machines that the environment names. The witness is one where its address is known beforehand. */
+/** The machines that the environment names, each once. The witness is one where its address is known beforehand. */
 export function tailnetMachines(environment: TailnetEnvironment): Party[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
-  return [
+  const server = (name: string, address: string, tag: string | undefined): Party =>
+    tag ? { name, address, known: [tag] } : { name, address, known: [], keepsIdentity: true };
+  const legacyTag = legacyIsTagged(environment) ? legacyHost(environment)[0] : undefined;
+  const roles: Party[] = [
     ...nodes.map((node) => ({ name: node.name, address: node.tailnetAddress, known: appNodeTags(environment, node) })),
     ...(witness.tailnetAddress
       ? [{ name: witness.name, address: witness.tailnetAddress, known: witnessTags(environment) }]
       : []),
-    ...consul.servers.map((address, index) => ({ name: `consul-${index + 1}`, address, known: [tailnet.consulTag] })),
-    ...vault.servers.map((address, index) => ({
-      name: vault.servers.length > 1 ? `vault-${index + 1}` : "vault",
-      address,
-      known: [tailnet.vaultTag],
-    })),
+    ...consul.servers.map((address, index) => server(`consul-${index + 1}`, address, tailnet.consulTag)),
+    ...(vault?.servers ?? []).map((address, index, all) =>
+      server(all.length > 1 ? `vault-${index + 1}` : "vault", address, tailnet.vaultTag),
+    ),
     ...(legacyHasOwnHost(environment) && !legacy.retired
-      ? [{ name: "legacy", address: legacy.host.tailnetAddress, known: [tailnetTags(environment).legacy] }]
+      ? [server("legacy", legacy.host.tailnetAddress, legacyTag)]
       : []),
+    ...adoptedClients(environment).map((address, index) => server(`client-${index + 1}`, address, undefined)),
   ];
+  return unique(roles.map(({ address }) => address)).map((address) => {
+    const same = roles.filter((role) => role.address === address);
+    return { ...same[0], known: unique(same.flatMap(({ known }) => known)) };
+  });
 }

@@ -3,12 +3,13 @@
  * by tag. Here they are also evaluated device by device: a source that reaches one tag
  * of a device reaches the device.
  */
-import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy";
+import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } from "./may-reach";
+import { needsMarker, type AccessGrant, type AccessTest, type TailnetPolicy } from "./policy";
+
+export { mayReach };
 
 /** Sources and destinations that would admit unforeseen devices. */
 const UNBOUNDED = new Set(["*", "autogroup:internet", "autogroup:shared", "autogroup:danger-all", "autogroup:tagged"]);
-const CONNECTION = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;
-const TARGET = /^(?<host>[^\s/*]+):(?<port>\d{1,5})$/;
 
 /** Everything that is wrong with a policy; empty when it may be deployed. */
 export function policyErrors(policy: TailnetPolicy): string[] {
@@ -26,26 +27,8 @@ export function policyErrors(policy: TailnetPolicy): string[] {
       ];
 }
 
-/** Whether any grant lets `src` open a connection to a port of `dst`, one of a device's tags. */
-export function mayReach(
-  policy: Pick<TailnetPolicy, "grants">,
-  src: string,
-  dst: string,
-  proto: "tcp" | "udp",
-  port: number,
-): boolean {
-  return policy.grants.some(
-    (grant) =>
-      grant.src.includes(src) && grant.dst.includes(dst) && grant.ip.some((entry) => admits(entry, proto, port)),
-  );
-}
-
-function admits(entry: string, proto: string, port: number): boolean {
-  const match = CONNECTION.exec(entry);
-  return match !== null && match[1] === proto && Number(match[2]) <= port && port <= Number(match[3] ?? match[2]);
-}
-
-function grantErrors(grant: AccessGrant, { tagOwners }: TailnetPolicy): string[] {
+function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
+  const { tagOwners } = policy;
   const name = `tailnet grant ${grant.src.join(", ")} -> ${grant.dst.join(", ")} ("${grant.purpose}")`;
   const leaves = grant.via !== undefined && grant.via.length > 0;
   const errors = [
@@ -66,7 +49,7 @@ function grantErrors(grant: AccessGrant, { tagOwners }: TailnetPolicy): string[]
       ),
   ];
   const ours = grant.dst.every((dst) => dst in tagOwners) || grant.dst.every((dst) => !(dst in tagOwners));
-  return ours
+  return ours || needsMarker(policy, [...grant.src, ...grant.dst])
     ? errors
     : [
         ...errors,
@@ -78,7 +61,8 @@ function isUnbounded(selector: string): boolean {
   return UNBOUNDED.has(selector) || selector.includes("/");
 }
 
-function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, { tagOwners }: TailnetPolicy): string[] {
+function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: TailnetPolicy): string[] {
+  const { tagOwners } = policy;
   const name = `tailnet test of ${src} over ${proto}`;
   const targets = [...accept, ...deny];
   const errors = [
@@ -96,7 +80,7 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, { tagOwn
       ),
   ];
   const ours = targets.filter((target) => hostOf(target) in tagOwners).length;
-  return ours === 0 || ours === targets.length
+  return ours === 0 || ours === targets.length || needsMarker(policy, [src, ...targets.map(hostOf)])
     ? errors
     : [...errors, `${name} mixes the platform's tags with others: the merge could not tell whose test it is; split it`];
 }
@@ -109,12 +93,7 @@ function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
   });
   const open = (test.deny ?? []).flatMap((target) => {
     const { tag, port } = asked(target);
-    const carriers = policy.devices.filter((device) => device.tags.includes(tag));
-    const ways =
-      carriers.length > 0
-        ? carriers.flatMap(({ name, tags }) => tags.map((way) => ({ way, name })))
-        : [{ way: tag, name: tag }];
-    const through = ways.find(({ way }) => mayReach(policy, test.src, way, test.proto, port));
+    const through = namesOfDevices(policy, tag).find(({ way }) => mayReach(policy, test.src, way, test.proto, port));
     return through ? [{ target, through }] : [];
   });
   return [
@@ -130,14 +109,6 @@ function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
         `narrow the grant, or move the port out of its range`,
     ),
   ];
-}
-
-function hostOf(target: string): string {
-  return TARGET.exec(target)?.groups?.host ?? target;
-}
-
-function portOf(target: string): number {
-  return Number(TARGET.exec(target)?.groups?.port);
 }
 
 /** Grants that no test asks about; autogroups and exit nodes are beyond what Tailscale's tests can ask. */

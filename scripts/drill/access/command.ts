@@ -1,4 +1,5 @@
 /** `gvfx drill access`: who reaches what on the tailnet, by real connections, beside what the policy says. */
+import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet, tailnetPolicy } from "../../../constructs/tailnet/policy";
@@ -7,7 +8,7 @@ import { formatTable } from "../../command/format";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection, ProbeHost } from "../../systems/connection";
 import { groupBy } from "../../command/collections";
-import { attemptsOf, type Attempt } from "./attempts";
+import { attemptsOf, identified, type Attempt } from "./attempts";
 import { reachedFrom } from "./connections";
 
 interface Seen {
@@ -41,8 +42,10 @@ Exit status: 0 when everything was as the policy says, 1 when not.`,
         const env = onTailnet(given);
         const policy = tailnetPolicy(env);
         const machines = tailnetMachines(env);
-        const probeHosts = listProbeHosts(connection);
-        const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines) }));
+        const ownAddresses = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
+        const probeHosts = listProbeHosts(connection).map((host) => identified(host, machines, ownAddresses));
+        const people = [env.tailnet.operatorGroup, env.tailnet.userGroup];
+        const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines, people) }));
         const first = await reachedBy(looks, signal);
         for (const { from, attempts } of looks) say(`${from.name}: ${attempts.length} connections tried`);
         // Hundreds at once make a small machine late; those that should have been open are asked again by themselves.

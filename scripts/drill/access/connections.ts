@@ -1,4 +1,4 @@
-/** Opens connections from a machine, by what every machine has: bash and coreutils. */
+/** Opens connections from a machine, by what every machine has: bash, xargs and sleep. macOS has no `timeout`. */
 import type { ProbeHost } from "../../systems/connection";
 
 /** A tailnet drops what it denies, and says nothing; a relayed connection takes up to a second. */
@@ -15,14 +15,21 @@ export async function reachedFrom(
   targets: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const attempt = `said=$(LC_ALL=C timeout ${SILENT_AFTER_S} bash -c "exec 3<>/dev/tcp/\${1%:*}/\${1#*:}" 2>&1)
+  const attempt = `sleep 0 || exit
+said=$({
+  LC_ALL=C bash -c "exec 3<>/dev/tcp/\${1%:*}/\${1#*:}" & connecting=$!
+  (sleep ${SILENT_AFTER_S} && kill $connecting) >/dev/null 2>&1 & timer=$!
+  wait $connecting; status=$?
+  kill $timer 2>/dev/null
+  exit $status
+} 2>&1)
 case $?:$said in
   0:*|*"Connection refused"*) echo "reached $1" ;;
-  # A program that is not there, on a Mac timeout for one, has tried nothing.
-  127:*) echo "$said" ;;
+  # A bash without /dev/tcp has tried nothing.
+  *"No such file"*) echo "$said" ;;
   *) echo "silent $1" ;;
 esac`;
-  const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${AT_ONCE} -I{} bash -c '${attempt.replaceAll("'", "'\\''")}' bash {}\n`;
+  const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${AT_ONCE} -n 1 bash -c '${attempt.replaceAll("'", "'\\''")}' bash\n`;
   const lines = await run(script, signal);
   const answered = lines.filter((line) => /^(reached|silent) /.test(line));
   if (answered.length !== targets.length)

@@ -1,0 +1,79 @@
+/**
+ * The tailnet's policy with the platform's part in it, for Tailscale to validate before anything is deployed.
+ * What a deploy posts is merged by Terraform (merge.ts); a test holds the two to the same entries.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { mergeSubject } from "./merge";
+import type { TailnetEnvironment } from "./policy";
+import { overlaps, portRanges } from "./ports";
+import { unique } from "./selectors";
+
+export type LivePolicy = Readonly<Record<string, unknown>>;
+
+const entries = (value: unknown): LivePolicy =>
+  typeof value === "object" && value !== null ? (value as LivePolicy) : {};
+const list = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
+const texts = (value: unknown): string[] => list(value).map(String);
+const without = (value: unknown, keys: readonly string[]): LivePolicy =>
+  Object.fromEntries(Object.entries(entries(value)).filter(([key]) => !keys.includes(key.toLowerCase())));
+const allIn = (values: readonly string[], known: readonly string[]): boolean =>
+  values.length > 0 && values.every((value) => known.includes(value));
+
+/** Tailscale reads keys without regard to case. */
+function field(value: unknown, name: string): unknown {
+  return Object.entries(entries(value)).find(([key]) => key.toLowerCase() === name)?.[1];
+}
+
+/** A policy without grants and without acls lets every device reach every other; the platform's grants would end that. */
+export function allowsAllImplicitly(live: LivePolicy): boolean {
+  return field(live, "acls") === undefined && field(live, "grants") === undefined;
+}
+
+export function candidatePolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
+  const ours = mergeSubject(environment);
+  const isOurGrant = (grant: unknown): boolean => {
+    const dst = texts(field(grant, "dst"));
+    const ranges = texts(field(grant, "ip")).flatMap(portRanges);
+    return (
+      dst.includes(ours.marker) ||
+      (allIn(dst, ours.tags) && ranges.some((range) => ours.ports.some((port) => overlaps(range, port))))
+    );
+  };
+  const isOurTest = (test: unknown): boolean => {
+    const hosts = ["accept", "allow", "deny"]
+      .flatMap((key) => texts(field(test, key)))
+      .map((target) => target.replace(/:[^:]*$/, ""));
+    const src = String(field(test, "src") ?? field(test, "user"));
+    return (
+      hosts.includes(ours.marker) ||
+      allIn(hosts, ours.tags) ||
+      ([...ours.tags, ...Object.keys(ours.groups)].includes(src) && allIn(hosts, [...ours.tags, ...ours.peers]))
+    );
+  };
+  const merged = (section: "grants" | "tests", isOurs: (entry: unknown) => boolean): unknown[] => [
+    ...list(field(live, section)).filter(
+      (entry) => !isOurs(entry) && !ours[section].some((own) => isDeepStrictEqual(own, entry)),
+    ),
+    ...ours[section],
+  ];
+  const owners = entries(field(live, "tagowners"));
+  const sharedOwners = ours.sharedTags
+    .filter((tag) => tag in owners)
+    .map((tag) => [tag, unique([...texts(owners[tag]), ...ours.clientTags])]);
+  const approvers = field(live, "autoapprovers");
+  const approved = texts(field(approvers, "exitnode"));
+  const exitNode = [...approved.filter((tag) => !ours.tags.includes(tag)), ...ours.exitNodes];
+  const approves = approved.length + ours.exitNodes.length > 0;
+  return {
+    ...without(live, ["tagowners", "groups", "grants", "tests", ...(approves ? ["autoapprovers"] : [])]),
+    ...(approves ? { autoApprovers: { ...without(approvers, ["exitnode"]), exitNode } } : {}),
+    tagOwners: {
+      ...without(owners, [...ours.tags, ours.marker]),
+      ...ours.tagOwners,
+      ...Object.fromEntries(sharedOwners),
+    },
+    groups: { ...entries(field(live, "groups")), ...ours.groups },
+    grants: merged("grants", isOurGrant),
+    tests: merged("tests", isOurTest),
+  };
+}

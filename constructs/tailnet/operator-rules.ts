@@ -1,0 +1,178 @@
+/**
+ * Judges the operator's own rules at plan, as Terraform expressions. Rules only add access, so one that opens a
+ * platform port to a source that the platform does not admit there is refused. Every other rule stays.
+ */
+import {
+  bind,
+  expression,
+  hostOf,
+  listSection,
+  local,
+  lowerKeys,
+  overlaps,
+  portRanges,
+  type Locals,
+} from "./expressions";
+import { tailnetPolicy, tailnetTags, type TailnetEnvironment } from "./policy";
+import { guardedNodes, interimGrants } from "./ports";
+import { holds, nodesOfSets, type Reach } from "./reach";
+
+/** Begins every tailnet's IPv6 range, and stands for the IPv6 address of a node that has not joined yet. */
+const TAILNET_IPV6 = "fd7a:115c:a1e0::";
+
+const reach: Reach = { sections: local("sections"), addresses: `distinct(flatten(${local("nodes")}[*].addresses))` };
+
+const strings = (...fields: readonly string[]): string =>
+  `flatten([for key in ${JSON.stringify(fields)} : try([for item in entry[key] : trimspace(item)], [])])`;
+
+/** ACLs and grants as `{text, sources, targets: [{host, ports}]}`. */
+const OPERATOR_RULES = `concat(
+  [for written in ${listSection("acls")} : ${bind(
+    "entry",
+    lowerKeys("written"),
+    `{
+      text = jsonencode(written),
+      sources = ${strings("src", "users")},
+      targets = [for target in ${strings("dst", "ports")} : {
+        host = ${hostOf("target")},
+        ports = ${portRanges(`[format("%s:%s", try(coalesce(entry.proto), "*"), reverse(split(":", target))[0])]`)}
+      }]
+    }`,
+  )}],
+  [for grant in ${local("liveGrants")} : ${bind(
+    "entry",
+    lowerKeys("jsondecode(grant.text)"),
+    `{
+      text = grant.text,
+      sources = ${strings("src")},
+      targets = [for target in ${strings("dst")} : { host = target, ports = ${portRanges(strings("ip"))} }]
+    }`,
+  )} if !grant.ours]
+)`;
+
+/** A group as its members, a host as its address, anything else as itself. */
+const expanded = (name: string): string => `try(
+  [for member in ${local("merged")}.groups[${name}] : lower(member)],
+  [trimsuffix(try(${local("sections")}.hosts[trimprefix(${name}, "host:")], lower(${name})), "/32")]
+)`;
+
+const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), target.host)
+  || anytrue([for address in node.addresses : ${holds("target.host", "address", local("ipSets"), reach)}])`;
+
+/** A group without members counts as itself: it may get some, or be synced from an identity provider. */
+const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
+  || ${bind("names", expanded("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
+
+const OPENED = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
+  for port in node.ports : {
+    node = node.name,
+    port = port.low == port.high ? format("%s:%d", port.proto, port.low) : format("%s:%d-%d", port.proto, port.low, port.high)
+  } if anytrue([for opened in target.ports : ${overlaps("opened", "port")}]) && !${ADMITS_SOURCES}
+] if ${REACHES_NODE}]])`;
+
+const WIDE_RULES = `[for found in [for rule in ${local("operatorRules")} : { text = rule.text, opened = ${OPENED} }] :
+  format("%s opens %s on %s", found.text, join(" ", distinct(found.opened[*].port)), join(", ", distinct(found.opened[*].node)))
+  if length(found.opened) > 0]`;
+
+/** Logins of the users whose devices the nodes still are. headscale writes a login without a domain as "name@". */
+const OWNERS = `flatten(${local("nodes")}[*].owners)`;
+
+const LAPSING_RULES = `[for rule in concat(
+  [for rule in ${local("operatorRules")} : { text = rule.text, names = concat(rule.sources, [for target in rule.targets : target.host]) }],
+  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bind("entry", lowerKeys("written"), strings("dst"))} }]
+) : rule.text if length(${OWNERS}) > 0 && anytrue([for selector in rule.names :
+  contains(["autogroup:member", "autogroup:members", "autogroup:self", "autogroup:admin", "autogroup:owner"], selector)
+  || anytrue([for name in ${expanded("selector")} : contains(${OWNERS}, trimsuffix(name, "@"))])
+])]`;
+
+/** @param devices HCL expression of all devices of the tailnet */
+export function operatorRuleLocals(environment: TailnetEnvironment, devices: string): Locals {
+  const { witness } = environment;
+  const nodes = guardedNodes(environment, tailnetPolicy(environment)).map(({ name, address, tags, ports }) => {
+    const isIt = address
+      ? `contains(device.addresses, "${address}")`
+      : `contains(${tagsOf("device")}, "${tailnetTags(environment).witness}")`;
+    const ofDevice = (value: string, known: readonly string[] = []): string =>
+      expression(`distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${isIt}]]))`);
+    const taggedByUs = name !== witness.name || witness.tailnetName !== undefined;
+    return {
+      name,
+      ports,
+      addresses: ofDevice("device.addresses", [...(address ? [address] : []), TAILNET_IPV6]),
+      tags: ofDevice(tagsOf("device"), tags),
+      owners: taggedByUs
+        ? ofDevice(`[for user in [device.user] : trimsuffix(lower(user), "@") if length(${tagsOf("device")}) == 0]`)
+        : [],
+    };
+  });
+  return {
+    nodes,
+    ipSets: expression(nodesOfSets(reach)),
+    operatorRules: expression(OPERATOR_RULES),
+    wideRules: expression(WIDE_RULES),
+    lapsingRules: expression(LAPSING_RULES),
+  };
+}
+
+/** A device without tags may have null for them. */
+export function tagsOf(device: string): string {
+  return `try([for tag in ${device}.tags : tag], [])`;
+}
+
+const lines = (rules: string): string => expression(`join("\\n", formatlist("  %s", ${rules}))`);
+
+/** What to write in place of a rule that lets everything reach everything, without cutting off what runs today. */
+function replacementRules(environment: TailnetEnvironment): string[] {
+  const grants = [
+    { src: ["autogroup:member"], dst: ["autogroup:self"], ip: ["*"] },
+    ...interimGrants(environment, tailnetPolicy(environment)),
+  ];
+  return [
+    'In place of allow-all, these "grants" keep each user\'s own devices, and SSH, Nomad and Consul on the nodes, reachable:',
+    ...grants.map((grant) => `  ${JSON.stringify(grant)},`),
+    "Add a grant for every other machine that is shared, and for autogroup:internet if you use exit nodes. Then deploy again.",
+  ];
+}
+
+export function policyPreconditions(environment: TailnetEnvironment): { condition: string; errorMessage: string }[] {
+  return [
+    {
+      condition: expression(`can(${local("sections")}.acls) || can(${local("sections")}.grants)`),
+      errorMessage: [
+        'The tailnet\'s policy has neither a "grants" nor an "acls" section, which means that every device may reach every other.',
+        "The platform's grants would end that, and cut every connection that other users rely on.",
+        "Fix: in the admin console (Access controls), write down what must stay reachable.",
+        ...replacementRules(environment),
+      ].join("\n"),
+    },
+    {
+      condition: expression(`length(${local("wideRules")}) == 0`),
+      errorMessage: [
+        "The tailnet's policy has rules that open the platform's ports to sources that the platform does not admit:",
+        lines(local("wideRules")),
+        "Rules only add access, so the platform's own grants cannot close these ports.",
+        "Fix: in the admin console (Access controls), take the listed ports or the nodes out of each rule. " +
+          "Rules for other ports may stay. To admit a person, list them in tailnet.operators or tailnet.userGroupMembers.",
+        ...replacementRules(environment),
+      ].join("\n"),
+    },
+  ];
+}
+
+/** A `check` block's assertion: a warning, since the platform's own paths do not depend on these rules. */
+export function lapsingRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
+  const { tailnet } = environment;
+  const { server } = tailnetTags(environment);
+  return {
+    condition: expression(`length(${local("lapsingRules")}) == 0`),
+    error_message: [
+      `Tagging removes the user identity of ${expression(`join(", ", [for node in ${local("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
+        "These rules stay in the policy, but no longer match those machines as a user's devices:",
+      lines(local("lapsingRules")),
+      "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their tag.",
+      "Fix: add one for each such service, for example:",
+      `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [server], ip: ["tcp:8080"] })}`,
+      `Before the first deploy, write the nodes' addresses in place of the tag. Tailscale SSH needs an "ssh" rule for the tag; OpenSSH does not.`,
+    ].join("\n"),
+  };
+}

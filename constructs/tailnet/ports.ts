@@ -1,0 +1,107 @@
+/** Ports that the platform uses on each node, and who may reach them. The operator's rules are judged against these. */
+import { CLUSTER_PORTS } from "../../contracts/services";
+import { legacyPorts } from "./access-grants";
+import { tailnetMachines } from "./parties";
+import { tailnetTags, witnessTags, type AccessGrant, type TailnetEnvironment, type TailnetPolicy } from "./policy";
+import { isAddress, nodeAddresses, unique } from "./selectors";
+
+export interface PortRange {
+  readonly proto: string;
+  readonly low: number;
+  readonly high: number;
+}
+
+export interface GuardedNode {
+  readonly name: string;
+  /** Empty for a witness that Vultr has yet to create. */
+  readonly address: string;
+  /** The platform's tags that reach it. */
+  readonly tags: readonly string[];
+  /** Disjoint ranges, each with every name under which the platform admits a source: tags, groups, logins, addresses. */
+  readonly ports: readonly (PortRange & { readonly allowed: readonly string[] })[];
+}
+
+const PROTOCOLS = ["tcp", "udp"];
+const PROTOCOL_NUMBERS: Readonly<Record<string, string>> = { "6": "tcp", "17": "udp" };
+
+/** TCP and UDP ranges of an entry of a grant's `ip`, such as "tcp:80-90", "443" or "*". What cannot be read counts as every port. */
+export function portRanges(entry: string): PortRange[] {
+  const [, proto, ports] = /^(?:([^:]*):)?(.*)$/.exec(entry.trim().toLowerCase())!;
+  const protocols = PROTOCOLS.filter((it) => [undefined, "*", it].includes(PROTOCOL_NUMBERS[proto] ?? proto));
+  return ports.split(",").flatMap((range) => {
+    const [, low = "0", high = low] = /^(\d+)(?:-(\d+))?$/.exec(range.trim()) ?? ["", "0", "65535"];
+    return protocols.map((it) => ({ proto: it, low: Number(low), high: Number(high) }));
+  });
+}
+
+export function overlaps(a: PortRange, b: PortRange): boolean {
+  return a.proto === b.proto && a.low <= b.high && b.low <= a.high;
+}
+
+/** Every port of a grant to the platform's tags, with the legacy processes' ports even after they are retired. */
+export function platformPorts(environment: TailnetEnvironment, { grants }: TailnetPolicy): PortRange[] {
+  const entries = grants.filter(({ via }) => !via).flatMap(({ ip }) => ip);
+  return unique([...entries, ...legacyPorts(environment).operators.map((port) => `tcp:${port}`)]).flatMap(portRanges);
+}
+
+export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPolicy): GuardedNode[] {
+  const { nodes, witness } = environment;
+  const { server, client, app, db } = tailnetTags(environment);
+  const machines = tailnetMachines(environment);
+  const namesOf = (src: string): string[] => [
+    src,
+    ...(policy.groups[src] ?? []).map((login) => login.toLowerCase()),
+    ...machines.filter(({ known }) => known.includes(src)).map(({ address }) => address),
+  ];
+  return [
+    // The data plane can move to either app node.
+    ...nodes.map(({ name, tailnetAddress }) => ({
+      name,
+      address: tailnetAddress,
+      tags: unique([server, client, app, db]),
+    })),
+    { name: witness.name, address: witness.tailnetAddress ?? "", tags: witnessTags(environment) },
+  ].map((node) => {
+    const opened = policy.grants
+      .filter(({ dst }) => dst.some((it) => it === node.address || node.tags.includes(it)))
+      .flatMap(({ src, ip }) => ip.flatMap(portRanges).map((range) => ({ ...range, allowed: src.flatMap(namesOf) })));
+    // A Consul client agent listens here too, for the tasks of its own node.
+    const agent = { proto: "tcp", low: CLUSTER_PORTS.consulHttp, high: CLUSTER_PORTS.consulHttp, allowed: [] };
+    return { ...node, ports: disjoint([...opened, agent]) };
+  });
+}
+
+function disjoint(ranges: GuardedNode["ports"]): GuardedNode["ports"] {
+  return PROTOCOLS.flatMap((proto) => {
+    const own = ranges.filter((range) => range.proto === proto);
+    const edges = unique(own.flatMap(({ low, high }) => [low, high + 1])).sort((a, b) => a - b);
+    return edges.slice(0, -1).flatMap((low, i) => {
+      const piece = { proto, low, high: edges[i + 1] - 1 };
+      const covering = own.filter((range) => overlaps(range, piece));
+      return covering.length > 0 ? [{ ...piece, allowed: unique(covering.flatMap(({ allowed }) => allowed)) }] : [];
+    });
+  });
+}
+
+/**
+ * Grants that keep SSH, Nomad and Consul reachable when the operator narrows a rule before the first deploy.
+ * They name logins and addresses only, since the platform's tags and groups do not exist yet.
+ */
+export function interimGrants(
+  environment: TailnetEnvironment,
+  { grants }: TailnetPolicy,
+): Omit<AccessGrant, "purpose">[] {
+  const { operatorGroup, operators } = environment.tailnet;
+  const { server } = tailnetTags(environment);
+  const untagged = (selectors: readonly string[]): string[] =>
+    unique(
+      selectors.flatMap((it) => {
+        if (it === server) return nodeAddresses(environment);
+        if (it === operatorGroup) return operators;
+        return isAddress(it) ? [it] : [];
+      }),
+    );
+  return grants
+    .map(({ src, dst, ip }) => ({ src: untagged(src), dst: untagged(dst), ip }))
+    .filter(({ src, dst }) => src.length > 0 && dst.length > 0);
+}

@@ -1,0 +1,60 @@
+/** What a deploy needs of the tailnet's devices and of the provider's credentials. */
+import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags, type TailnetEnvironment } from "./policy";
+
+export interface DeviceTagging {
+  readonly name: string;
+  readonly address: string;
+  readonly tags: readonly string[];
+  /** Foundation adds its tags during the deploy; the operator's must be there before it. */
+  readonly taggedBy: "foundation" | "operator";
+}
+
+/** The tags that each existing device must carry. A machine that the policy names by address needs none, and is left out. */
+export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
+  const { consul, legacy, nodes, tailnet, vault, witness } = environment;
+  const byOperator = (name: string, addresses: readonly string[], tag: string | undefined): DeviceTagging[] =>
+    tag === undefined ? [] : addresses.map((address) => ({ name, address, tags: [tag], taggedBy: "operator" }));
+  const onNode = (address: string): boolean => [...nodes, witness].some((node) => node.tailnetAddress === address);
+  return [
+    ...nodes.map((node): DeviceTagging => ({
+      name: node.name,
+      address: node.tailnetAddress,
+      tags: appNodeTags(environment, node),
+      taggedBy: "foundation",
+    })),
+    ...(witness.tailnetAddress
+      ? [
+          {
+            name: witness.name,
+            address: witness.tailnetAddress,
+            tags: witnessTags(environment),
+            taggedBy: witness.tailnetName ? "foundation" : "operator",
+          } as const,
+        ]
+      : []),
+    ...byOperator(
+      "consul",
+      consul.servers.filter((address) => !onNode(address)),
+      tailnet.consulTag,
+    ),
+    ...byOperator("vault", vault?.servers ?? [], tailnet.vaultTag),
+    ...(legacyIsTagged(environment) && !legacy.retired
+      ? byOperator("legacy", [legacy.host.tailnetAddress], tailnetTags(environment).legacy)
+      : []),
+  ];
+}
+
+/** Whether foundation creates an auth key for the witness. One that is on the tailnet already needs none. */
+export function createsWitnessKey({ witness }: Pick<TailnetEnvironment, "witness">): boolean {
+  return witness.tailnetName === undefined;
+}
+
+/** Write scopes that an OAuth client needs to deploy foundation. */
+export function requiredScopes(environment: TailnetEnvironment): string[] {
+  return [
+    "policy_file",
+    "devices:core",
+    ...(createsWitnessKey(environment) ? ["auth_keys"] : []),
+    ...(environment.tailnet.controlServer ? [] : ["dns"]),
+  ];
+}
