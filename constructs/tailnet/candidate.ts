@@ -34,10 +34,10 @@ export function candidatePolicy(environment: TailnetEnvironment, live: LivePolic
   const isOurGrant = (grant: unknown): boolean => {
     const dst = texts(field(grant, "dst"));
     const ranges = texts(field(grant, "ip")).flatMap(portRanges);
-    return (
-      dst.includes(ours.marker) ||
-      (allIn(dst, ours.tags) && ranges.some((range) => ours.ports.some((port) => overlaps(range, port))))
-    );
+    const isOurPath =
+      isDeepStrictEqual([...texts(field(grant, "src")), ...dst], ours.postgresPath) ||
+      ranges.some((range) => ours.ports.some((port) => overlaps(range, port)));
+    return dst.includes(ours.marker) || (allIn(dst, ours.tags) && isOurPath);
   };
   const isOurTest = (test: unknown): boolean => {
     const hosts = ["accept", "allow", "deny"]

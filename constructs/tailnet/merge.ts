@@ -7,7 +7,7 @@
  * - tag owners of our tags, and the groups whose members the environment lists;
  * - approval of our tags as exit nodes;
  * - grants and tests that carry our marker, and those equal to one of ours;
- * - grants for one of our ports whose every destination is one of our tags;
+ * - grants whose every destination is one of our tags, unless they name none of our ports;
  * - tests that ask about our tags alone, and those that speak as one of our tags or groups
  *   about ours or our peers' (Consul, Vault).
  * The tags of `tailnet.tags` are not ours in this sense: the operator's owners and rules for them stay.
@@ -30,7 +30,7 @@ import {
   portRanges,
   type Locals,
 } from "./expressions";
-import { renderedPolicy, tailnetPolicy, type RenderedPolicy, type TailnetEnvironment } from "./policy";
+import { renderedPolicy, tailnetPolicy, tailnetTags, type RenderedPolicy, type TailnetEnvironment } from "./policy";
 import { platformPorts, type PortRange } from "./ports";
 
 /** The platform's entries, and what tells them from the operator's. */
@@ -45,11 +45,14 @@ export interface MergeSubject extends RenderedPolicy {
   /** Tags of others that the platform's own tests ask about. */
   readonly peers: readonly string[];
   readonly ports: readonly PortRange[];
+  /** Sources and destinations, in one list, of the grant whose only port is a setting: it stays ours when that port changes. */
+  readonly postgresPath: readonly string[];
 }
 
 export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
   const { consulTag, vaultTag, oauthClientTag, controlServer } = environment.tailnet;
   const policy = tailnetPolicy(environment);
+  const { legacy, db } = tailnetTags(environment);
   return {
     ...renderedPolicy(policy),
     // Tailscale tests a tag by itself. headscale tests the devices that carry it, and before the first deploy there are none.
@@ -61,6 +64,7 @@ export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
     exitNodes: policy.exitNodes,
     peers: [consulTag, vaultTag].flatMap((tag) => tag ?? []),
     ports: platformPorts(environment, policy),
+    postgresPath: [legacy, db],
   };
 }
 
@@ -68,10 +72,15 @@ export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
 const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
 
 /** Live entries as JSON texts, each with whether it is ours. Texts, because Terraform compares and joins lists of one type only. */
-const classified = (section: string, isOurs: string): string => `[for written in ${listSection(section)} : {
-  text = jsonencode(written),
-  ours = contains([for own in ${ours(section)} : jsonencode(own)], jsonencode(written)) || ${bind("entry", lowerKeys("written"), isOurs)}
-}]`;
+const classified = (section: string, isOurs: string): string =>
+  bind(
+    "own",
+    `[for entry in ${ours(section)} : jsonencode(entry)]`,
+    `[for written in ${listSection(section)} : {
+      text = jsonencode(written),
+      ours = alltrue([for entry in [${lowerKeys("written")}] : ${isOurs} if !contains(own, jsonencode(written))])
+    }]`,
+  );
 
 /** What the section becomes: as it is when ours is complete in it, otherwise others' entries and then ours. */
 const mergedSection = (live: string, section: string): string => {
@@ -84,12 +93,14 @@ const mergedSection = (live: string, section: string): string => {
 const allHostsIn = (tags: string): string =>
   `(length(hosts) > 0 && alltrue([for host in hosts : contains(${tags}, host)]))`;
 
+/** `&&` evaluates both sides, so the filter keeps the ports of other grants from being compared. */
 const IS_OUR_GRANT = bind(
   "hosts",
   "try([for host in entry.dst : host], [])",
-  `contains(hosts, ${ours("marker")}) || (${allHostsIn(ours("tags"))} && anytrue(flatten([
-    for opened in ${portRanges("try([for item in entry.ip : item], [])")} : [for port in ${ours("ports")} : ${overlaps("opened", "port")}]
-  ])))`,
+  `contains(hosts, ${ours("marker")}) || anytrue(flatten([for grant in [entry] : [
+    try(concat(grant.src, hosts) == ${ours("postgresPath")}, false),
+    [for opened in ${portRanges("try([for item in grant.ip : item], [])")} : [for port in ${ours("ports")} : ${overlaps("opened", "port")}]]
+  ] if ${allHostsIn(ours("tags"))}]))`,
 );
 
 const IS_OUR_TEST = bind(

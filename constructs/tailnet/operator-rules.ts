@@ -64,10 +64,10 @@ const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allo
   || ${bind("names", expanded("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
 
 const OPENED = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
-  for port in node.ports : {
+  for port in [for port in node.ports : port if anytrue([for opened in target.ports : ${overlaps("opened", "port")}])] : {
     node = node.name,
     port = port.low == port.high ? format("%s:%d", port.proto, port.low) : format("%s:%d-%d", port.proto, port.low, port.high)
-  } if anytrue([for opened in target.ports : ${overlaps("opened", "port")}]) && !${ADMITS_SOURCES}
+  } if !${ADMITS_SOURCES}
 ] if ${REACHES_NODE}]])`;
 
 const WIDE_RULES = `[for found in [for rule in ${local("operatorRules")} : { text = rule.text, opened = ${OPENED} }] :

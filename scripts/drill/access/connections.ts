@@ -15,7 +15,7 @@ export async function reachedFrom(
   targets: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const attempt = `sleep 0 || exit
+  const attempt = `sleep 0 2>&1 || exit 0
 said=$({
   LC_ALL=C bash -c "exec 3<>/dev/tcp/\${1%:*}/\${1#*:}" & connecting=$!
   (sleep ${SILENT_AFTER_S} && kill $connecting) >/dev/null 2>&1 & timer=$!
