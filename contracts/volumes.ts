@@ -20,7 +20,7 @@ export function hostVolume(job: JobName): string {
 
 /**
  * A file of this name in a volume permits its job to initialize it once. `gvfx deploy` writes it, and the job removes it.
- * It is lost together with the disk, so a replaced or unmounted disk never has it.
+ * It is lost together with the disk, so a replaced or unmounted disk never has it. It holds its expiry, in seconds since 1970.
  */
 export const FIRST_BOOT_PERMIT = ".gvfx-first-boot";
 

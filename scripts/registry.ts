@@ -10,6 +10,7 @@ import { deployCommand } from "./deploy/command";
 import { whyCommand } from "./deploy/why/command";
 import { docsCommand, generatedPages, type PageSource } from "./build/docs/command";
 import { diffCommand } from "./deploy/diff/command";
+import { waitUntilHealthy } from "./health/deployed";
 import { doctorCommand } from "./health/doctor/command";
 import { drillCommand } from "./drill/command";
 import { hcpCommand } from "./deploy/hcp/command";
@@ -50,39 +51,44 @@ export function createProgram(environment: () => Environment): Command {
     .description(
       "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by its name or the path of its file (default: production).",
     )
+    .configureHelp({ subcommandTerm: (command) => command.name() })
     .version(version);
   const [lab, docs, drill] = [labCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
   for (const command of [lab, docs, ...drill.commands])
     command.hook("preAction", (_, action) => requireCheckout(action));
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
-  const commands = [
-    previewCommand(environment),
-    doctorCommand(),
-    statusCommand(environment),
-    alertsCommand(environment),
-    ...insideCommands(environment),
-    openCommand(environment),
-    diffCommand(environment),
-    deployCommand(environment),
-    reviewCommand(environment),
-    secretsCommand(environment),
-    rotateCommand(environment),
-    authorityCommand(environment),
-    imagesCommand(environment),
-    hcpCommand(environment),
-    whyCommand(environment),
-    leaseCommand(environment),
-    dataCommand(
-      environment,
-      extensions.flatMap(({ dataCommands }) => dataCommands(environment)),
-    ),
-    ...extensions.flatMap(({ commands }) => commands(environment)),
-    ...acceptanceCommands(environment),
-    lab,
-    drill,
-    renderCommand(environment),
-    docs,
-  ];
-  for (const command of commands) program.addCommand(command);
+  const groups: Readonly<Record<string, readonly Command[]>> = {
+    "Get started:": [
+      previewCommand(environment),
+      doctorCommand(),
+      deployCommand(environment, { checkHealth: waitUntilHealthy }),
+    ],
+    "Check and troubleshoot:": [
+      statusCommand(environment),
+      whyCommand(environment),
+      ...insideCommands(environment),
+      openCommand(environment),
+      alertsCommand(environment),
+      ...acceptanceCommands(environment),
+    ],
+    "Change the platform:": [diffCommand(environment), imagesCommand(environment), hcpCommand(environment)],
+    "Manage secrets and keys:": [
+      secretsCommand(environment),
+      rotateCommand(environment),
+      authorityCommand(environment),
+    ],
+    "Move data and trading:": [
+      dataCommand(
+        environment,
+        extensions.flatMap(({ dataCommands }) => dataCommands(environment)),
+      ),
+      ...extensions.flatMap(({ commands }) => commands(environment)),
+      leaseCommand(environment),
+    ],
+    "Rehearse and develop:": [lab, drill, reviewCommand(environment), renderCommand(environment), docs],
+  };
+  for (const [heading, commands] of Object.entries(groups))
+    for (const command of commands) program.addCommand(command.helpGroup(heading));
+  program.commandsGroup("Help:").helpCommand(true);
   return guardCommands(program);
 }

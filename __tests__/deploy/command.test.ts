@@ -109,6 +109,8 @@ async function deploy(
     terraform: () => terraform,
     synthesize: async () => ({ stacks: STACKS, held: 7 }),
     lackedSecrets: async () => lacked,
+    reviewFoundation: async () => undefined,
+    checkHealth: () => Promise.reject(new Error("only a first deploy checks the health")),
   });
   await parsed(command, args, logError);
   const status = process.exitCode;
@@ -197,7 +199,9 @@ describe("what comes before a stack", () => {
 
 test("after its first deploy, foundation says what comes next, and nothing more is begun", async () => {
   const plans = { foundation: NAMESPACE, "data-plane": NAMESPACE };
-  expect(await deploys("", [], { absent: ["foundation"], plans, answer: "y" })).toHaveLength(1);
+  expect(await deploys("", ["foundation", "data-plane"], { absent: ["foundation"], plans, answer: "y" })).toHaveLength(
+    1,
+  );
 });
 
 test("the steps after a first deploy are told at the end, and hold up no stack that needs none of them", async () => {

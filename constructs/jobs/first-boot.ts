@@ -1,6 +1,9 @@
 /** Shell that refuses an empty volume unless its first boot is permitted: an empty one usually means the wrong disk. */
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 
+/** An unused permit expires, so that it cannot initialize a volume months later. */
+const PERMITTED = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
+
 function refuse(program: string, volume: string): string {
   return `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
   echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
@@ -12,7 +15,7 @@ function refuse(program: string, volume: string): string {
  * It therefore runs in another folder, which is renamed when it is complete. The two appended lines are the image's defaults.
  */
 export const POSTGRES_VOLUME_GUARD = `permit="$(dirname "$PGDATA")/${FIRST_BOOT_PERMIT}"
-if [ ! -s "$PGDATA/PG_VERSION" ] && [ -e "$permit" ]; then
+if [ ! -s "$PGDATA/PG_VERSION" ] && ${PERMITTED}; then
   staging="$PGDATA.first-boot"
   rm -rf "$staging"
   install -d -o postgres -m 0700 "$staging"
@@ -28,10 +31,9 @@ if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
 fi`;
 
 /** For sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted format. */
-export const OBJECTSTORE_VOLUME_GUARD = `if [ -e /data/${FIRST_BOOT_PERMIT} ]; then
-  mkdir -p /data/.minio.sys
-  rm /data/${FIRST_BOOT_PERMIT}
-fi
+export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
+if ${PERMITTED}; then mkdir -p /data/.minio.sys; fi
+rm -f "$permit"
 if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
   ${refuse("minio", "/data")}
 fi`;

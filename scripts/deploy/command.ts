@@ -1,21 +1,37 @@
-/** `gvfx deploy`: plans one stack after the other, describes each plan, asks for confirmation, and applies exactly that plan. */
+/** `gvfx deploy`: the whole first deploy, or stacks one after the other. Each plan is described, confirmed, and applied exactly. */
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
+import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import { GVFX } from "../command/invocation";
+import { GVFX, gvfxFor } from "../command/invocation";
 import { EXIT, declareExitCodes } from "../command/exit-codes";
 import { promptLine } from "../command/terminal";
 import { synthesizeCached } from "../systems/terraform/synthesized";
 import { Terraform } from "../systems/terraform/terraform";
+import { errorMessage } from "../command/format";
+import { GivenValues, type GivenDependencies } from "../keys/secrets/given";
+import { readSecretInput } from "../keys/secrets/init";
+import { connect } from "../systems/connect";
+import type { Connection } from "../systems/connection";
+import { openRegistry } from "../systems/registry-access";
+import { refuseVaultConflicts } from "../systems/vault-ownership";
+import { needsFirstDeploy, runFirstDeploy, type CheckHealth, type FirstDeployOptions } from "./first/procedure";
+import { permitFirstBoot, volumeSystems, type VolumeSystems } from "./first/volumes";
 import { refuseDuringRestore, underDeployClaim } from "./claim";
 import { lackedSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { stacksNamed } from "./stack-names";
 
 export interface DeployDependencies
-  extends CommandIo, Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets">> {
+  extends
+    CommandIo,
+    Pick<GivenDependencies, "prompt">,
+    Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
+    Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
+  /** From the registry, because health/ is a higher layer. */
+  readonly checkHealth: CheckHealth;
   /** Undefined where no operator can be asked. @default the terminal, where there is one */
   readonly ask?: DeployStacksOptions["ask"];
   /** @default the environment's */
@@ -26,32 +42,33 @@ interface Flags {
   readonly yes: boolean;
   readonly plan?: string;
   readonly alone: boolean;
+  readonly dotenv?: string;
 }
 
 const HELP = `
+Without a stack, on an environment that is not fully deployed, it also pins images, writes the CA file, stores the secrets, permits the volumes' first boot and checks the platform's health. Run it again to resume.
 Needs Terraform and the credentials that gvfx preview lists. Without NOMAD_TOKEN, gvfx reads the right token from foundation's state, if that is a local file.
 Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims cannot be read, it needs confirmation or --yes, also with --plan.
 Ctrl-C or a closed terminal stops Terraform in order. A running provisioner is stopped, and the next deploy runs it again.
 Exit status: 0 when all stacks are up to date, 1 when one was not deployed, 130 after Ctrl-C.`;
 
-export function deployCommand(environment: () => Environment, io: DeployDependencies = {}): Command {
+export function deployCommand(environment: () => Environment, io: DeployDependencies): Command {
   const { terraform = (env) => new Terraform(env) } = io;
   const ask = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
   return declareExitCodes(new Command("deploy"), { onError: EXIT.failed })
-    .description(
-      "deploy stacks: plan each one, describe the changes, ask for confirmation, apply exactly that plan, and wait until it is healthy",
-    )
+    .description("deploy the platform, or some stacks: each plan is described, confirmed and applied")
     .argument("[stack...]", `of ${STACK_IDS.join(", ")}; all of them, in this order, when none is named`)
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
     .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without a question")
     .option("--alone", "deploy even if an earlier stack has changes of its own", false)
+    .option("--dotenv <path>", "first deploy: take your secrets from a file of KEY=value lines; - is standard input")
     .addHelpText("after", HELP)
     .action(
       createActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
         async (
-          { env, connection, write, logError, signal },
+          { env, connection, variables, readFile, write, logError, signal },
           names: readonly string[],
-          { yes, plan: reviewed, alone }: Flags,
+          { yes, plan: reviewed, alone, dotenv }: Flags,
         ) => {
           const stacks = stacksNamed(names);
           await refuseDuringRestore(connection, stacks);
@@ -59,27 +76,66 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
             throw new Error(
               `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX} deploy <stack> --plan ${reviewed}`,
             );
+          if (dotenv !== undefined && names.length > 0)
+            throw new Error(
+              `--dotenv belongs to the whole first deploy, so nothing was deployed.\nFix: name no stack, or run ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+            );
           const silent = yes || reviewed !== undefined;
           if (!silent && !ask)
             throw new Error(
               "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan <file> with a reviewed plan",
             );
-          const done = await deployStacks(env, stacks, {
+          const deployer = terraform(env);
+          const { volumes = (to: Connection) => volumeSystems(to, deployer) } = io;
+          const options: DeployStacksOptions = {
             synthesize: synthesizeCached,
             lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
+            reviewFoundation: () => reviewFoundation(connection),
             ...io,
-            terraform: terraform(env),
+            permitFirstBoot: () => tryFirstBoot(env, volumes(connection), write),
+            terraform: deployer,
             ask: silent ? undefined : ask,
             underClaim: underDeployClaim({ connection, logError, signal, yes, ask }),
             reviewed,
             alone,
             write,
             signal,
-          });
+          };
+          if (names.length === 0 && (await needsFirstDeploy(env, options))) {
+            await runFirstDeploy(env, {
+              connect: (token) => (token ? connect(env, { ...variables, NOMAD_TOKEN: token }, readFile) : connection),
+              openRegistry: (host) => openRegistry(env, connection.credentials(), variables, host),
+              ...io,
+              volumes,
+              stacks: options,
+              secrets: readSecretInput(new GivenValues(io, variables), dotenv, logError),
+            });
+            return EXIT.ok;
+          }
+          if (dotenv !== undefined)
+            logError(
+              `${dotenv} is not read after the first deploy. To add secrets: ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+            );
+          const done = await deployStacks(env, stacks, options);
           return signal.aborted ? EXIT.interrupted : done ? EXIT.ok : EXIT.failed;
         },
       ),
     );
+}
+
+async function reviewFoundation(connection: Connection): Promise<string | undefined> {
+  await refuseVaultConflicts(connection);
+  return undefined;
+}
+
+/** A deploy of data-plane alone needs no SSH access: without a permit, the jobs refuse an empty volume themselves. */
+async function tryFirstBoot(env: Environment, volumes: VolumeSystems, write: (text: string) => void): Promise<void> {
+  try {
+    write(await permitFirstBoot(env, volumes));
+  } catch (error) {
+    if (error instanceof ProblemError && error.id === "volume-lost") throw error;
+    write(`no first boot was permitted, so an empty volume will be refused: ${errorMessage(error)}`);
+  }
 }
 
 const INTERRUPT_NOTICE =

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
-import { STACK_IDS } from "../../contracts/stacks";
+import { STATEFUL_JOBS } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import { describePlan } from "./diff/describe";
 import { failedPlan } from "./diff/failed-plan";
@@ -14,6 +14,8 @@ import { gvfxFor } from "../command/invocation";
 import { isDisposable } from "../systems/connect";
 import { RunFailed } from "../systems/run";
 import { listed } from "./preview/words";
+import { secretStoreName } from "../systems/secret-store";
+import { terraformBinary } from "../systems/terraform/binary";
 import type { Synthesized } from "../systems/terraform/synthesized";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 import type { UnderClaim } from "./claim";
@@ -28,6 +30,10 @@ export interface DeployStacksOptions {
   readonly synthesize: (env: Environment) => Promise<Synthesized>;
   /** Missing secrets that jobs would wait for, one sentence for each job. */
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
+  /** Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse. @default nothing */
+  readonly reviewFoundation?: () => Promise<string | undefined>;
+  /** Runs after the confirmation of a plan that creates a job with a data volume. @default nothing */
+  readonly permitFirstBoot?: () => Promise<void>;
   /** @default no question is asked */
   readonly ask?: (question: string) => Promise<string>;
   readonly underClaim?: UnderClaim;
@@ -48,38 +54,51 @@ export async function deployStacks(
   ids: readonly StackId[],
   options: DeployStacksOptions,
 ): Promise<boolean> {
-  requireExistingState(env);
   const steps: string[] = [];
-  for (const [at, stack] of ids.entries()) {
+  for (const stack of ids) {
     if (options.signal.aborted) return false;
-    const missing = findMissingState(env, stack);
-    if (missing) throw missing;
-    const made = await options.synthesize(env);
-    const deployed = await options.terraform.deployed(stack).catch(() => undefined);
-    if (
-      env.backend.kind === "hcp" &&
-      stack === "foundation" &&
-      deployed?.length === 0 &&
-      existsSync(env.nomad.authorityFile)
-    )
-      throw missingStateError(env, `workspace ${env.backend.workspacePrefix}-${stack}`);
-    const first = deployed !== undefined && isFirstDeploy(stack, deployed);
-    if (!(await deployOne(env, stack, made, ids, options))) return false;
-    if (first) steps.push(...stepsAfterFirst(env, stack, existsSync));
+    const { made, first } = await prepare(env, stack, options);
+    if (!(await planAndApply(env, stack, made, ids, options))) return false;
+    if (!first || isDisposable(env)) continue;
+    steps.push(...stepsAfterFirst(env, stack));
     // The next stacks cannot be deployed before their secrets exist.
-    if (first && stack === "foundation" && !isDisposable(env))
-      return tellNext(env, ids.slice(0, at + 1), steps, options.write);
+    if (stack === "foundation") break;
   }
-  return tellNext(env, ids, steps, options.write);
+  if (steps.length > 0) options.write(["Next:", ...steps.map((step) => `  ${step}`)].join("\n"));
+  return true;
 }
 
-async function deployOne(
+/** Like {@link deployStacks}, for a caller that knows what comes next. */
+export async function deployOneStack(env: Environment, stack: StackId, options: DeployStacksOptions): Promise<boolean> {
+  const { made } = await prepare(env, stack, options);
+  return planAndApply(env, stack, made, [stack], options);
+}
+
+/** Synthesizes, and refuses a lost state. */
+async function prepare(
+  env: Environment,
+  stack: StackId,
+  { synthesize, terraform }: DeployStacksOptions,
+): Promise<{ readonly made: Synthesized; readonly first: boolean }> {
+  requireExistingState(env);
+  const missing = findMissingState(env, stack);
+  if (missing) throw missing;
+  const made = await synthesize(env);
+  const deployed = await terraform.deployed(stack).catch(() => undefined);
+  const isEmptyFoundation = stack === "foundation" && deployed?.length === 0;
+  if (env.backend.kind === "hcp" && isEmptyFoundation && existsSync(env.nomad.authorityFile))
+    throw missingStateError(env, `workspace ${env.backend.workspacePrefix}-${stack}`);
+  return { made, first: deployed !== undefined && isFirstDeploy(stack, deployed) };
+}
+
+async function planAndApply(
   env: Environment,
   stack: StackId,
   made: Synthesized,
   ids: readonly StackId[],
-  { terraform, lackedSecrets, ask, underClaim, reviewed, alone, write, signal }: DeployStacksOptions,
+  options: DeployStacksOptions,
 ): Promise<boolean> {
+  const { terraform, lackedSecrets, ask, underClaim, reviewed, alone, write, signal } = options;
   const gvfx = gvfxFor(env.name);
   const before = made.stacks[stack].dependencies.filter(
     (id) => id !== "lab" && !ids.includes(id as StackId),
@@ -102,12 +121,14 @@ async function deployOne(
     const lacked = await lackedSecrets(env, jobsOf(stack, plan));
     if (lacked.length > 0)
       throw new Error(
-        `${stack} was not deployed: its jobs would wait for secrets that Vault does not have.\n  ${lacked.join("\n  ")}\nFix: ${gvfx} secrets init`,
+        `${stack} was not deployed: its jobs would wait for secrets that are not in ${secretStoreName(env)}.\n  ${lacked.join("\n  ")}\nFix: ${gvfx} secrets init`,
       );
-    return (
-      ask === undefined ||
-      confirmed(stack, dangersOf({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } }).length > 0, ask)
-    );
+    const review = stack === "foundation" ? await options.reviewFoundation?.() : undefined;
+    if (review) write(review);
+    const dangers = dangersOf({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } });
+    if (ask && !(await confirmed(stack, dangers.length > 0, ask))) return false;
+    if (createsStatefulJob(stack, plan)) await options.permitFirstBoot?.();
+    return true;
   };
   const began = Date.now();
   const seconds = (): string => ((Date.now() - began) / 1_000).toFixed(0);
@@ -129,7 +150,7 @@ async function deployOne(
     );
     return outcome !== "declined";
   } catch (error) {
-    if (!(error instanceof RunFailed) || !error.command.startsWith("terraform plan")) throw error;
+    if (!(error instanceof RunFailed) || !error.command.startsWith(`${terraformBinary()} plan`)) throw error;
     throw new Error(told(failedPlan(stack, error, paths)), { cause: error });
   }
 }
@@ -152,20 +173,8 @@ async function confirmed(
   return dangerous ? answer === stack : answer === "y" || answer === "yes";
 }
 
-/** @param done stacks that are deployed now */
-function tellNext(
-  env: Environment,
-  done: readonly StackId[],
-  steps: readonly string[],
-  write: (text: string) => void,
-): true {
-  if (steps.length === 0) return true;
-  const next = STACK_IDS.slice(STACK_IDS.indexOf(done.at(-1)!) + 1);
-  write(
-    [
-      "Next:",
-      ...[...steps, ...(next.length > 0 ? [`${gvfxFor(env.name)} deploy ${next[0]}`] : [])].map((step) => `  ${step}`),
-    ].join("\n"),
+function createsStatefulJob(stack: StackId, plan: unknown): boolean {
+  return readPlan(stack, plan).changes.some(
+    ({ address, action }) => action === "create" && STATEFUL_JOBS.some((job) => address === `nomad_job.${job}`),
   );
-  return true;
 }

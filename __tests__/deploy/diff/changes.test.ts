@@ -119,7 +119,7 @@ const CHANGES: Readonly<Record<string, Change>> = {
     ],
   },
   "secrets at another mount": {
-    edit: (input) => ({ ...input, vault: { ...input.vault, kvMount: "kv" } }),
+    edit: (input) => ({ ...input, vault: { ...input.vault!, kvMount: "kv" } }),
     red: ["vault_mount"],
   },
   "a longer stop of Postgres": {

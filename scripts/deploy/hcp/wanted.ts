@@ -90,7 +90,7 @@ function variablesOf(env: Environment, stack: StackId): WantedVariable[] {
               one("TAILSCALE_OAUTH_CLIENT_SECRET", "writes the tailnet policy"),
             ]
           : []),
-        one("VAULT_TOKEN", "writes mounts, roles and policies"),
+        ...(env.vault ? [one("VAULT_TOKEN", "writes mounts, roles and policies")] : []),
         ...consul,
       ];
     case "data-plane":

@@ -1,0 +1,73 @@
+/** Pins the images that have no digest yet. An existing pin never moves. */
+import committed from "../../../images.lock.json";
+import {
+  imageRolesOf,
+  METRICS_IMAGES,
+  nodePlatform,
+  type ImageLock,
+  type ImageRole,
+  type LockedImage,
+} from "../../../contracts/images";
+import { ProblemError } from "../../../contracts/problem";
+import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
+import { imageLock } from "../../../environments/files";
+import type { Environment } from "../../../environments/schema";
+import { gvfxFor } from "../../command/invocation";
+import { lockFileOf, updateLock } from "../../systems/image-lock";
+import type { RegistryClient } from "../../systems/registry";
+import { requirePlatform } from "../images/platform";
+import { homeOf } from "../images/reference";
+
+export type OpenRegistry = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
+
+/** The tag of an unpinned image: the lock's `source`, else the one that the platform is tested with, else "latest". */
+export function tagToPin(role: ImageRole, lock: ImageLock): string {
+  const container = CONTAINER_KEYS.find((key) => key === role);
+  const source =
+    lock[role].source ??
+    (committed as Partial<ImageLock>)[role]?.source ??
+    (METRICS_IMAGES as Partial<Record<ImageRole, { readonly tag: string }>>)[role]?.tag ??
+    (container ? containerOf(container).tag : "latest");
+  // Convex's source is a description that ends with its tag, the commit.
+  return source.trim().split(/\s+/).at(-1)!;
+}
+
+/**
+ * @returns one line for each image that it pinned
+ * @throws ProblemError that lists every image that cannot be pinned; nothing is pinned then
+ */
+export async function pinMissingImages(env: Environment, openRegistry: OpenRegistry): Promise<string[]> {
+  const lock = imageLock(env);
+  const roles = imageRolesOf(env).filter((role) => lock[role].digest === null);
+  if (roles.length === 0) return [];
+  const name = (role: ImageRole): string => `${env.images[role]}:${tagToPin(role, lock)}`;
+  const pins = new Map<ImageRole, LockedImage>();
+  const failures = new Map<ImageRole, string>();
+  const resolve = async (role: ImageRole): Promise<void> => {
+    const { host, repository } = homeOf(env.images[role]);
+    const [registry, tag] = [openRegistry(host), tagToPin(role, lock)];
+    const digest = await registry.digest(repository, tag);
+    if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
+    requirePlatform(name(role), (await registry.platforms(repository, digest))?.keys(), nodePlatform(env));
+    pins.set(role, { digest, source: tag });
+  };
+  await Promise.all(
+    roles.map((role) => resolve(role).catch((error: Error) => failures.set(role, error.message.split("\n")[0]))),
+  );
+  const failed = roles.filter((role) => failures.has(role));
+  if (failed.length > 0) {
+    const gvfx = gvfxFor(env.name);
+    throw new ProblemError(
+      "images-unpinned",
+      { roles: failed },
+      [
+        "these images cannot be pinned, so their jobs could not start. Nothing was changed.",
+        ...failed.map((role) => `  ${role}: ${failures.get(role)}`),
+        `Fix: for the app's images, ${gvfx} images build --source <checkout>, then ${gvfx} images push --source <checkout>`,
+        `For another tag: ${gvfx} images resolve <role>=<tag>`,
+      ].join("\n"),
+    );
+  }
+  updateLock(lockFileOf(env), pins);
+  return roles.map((role) => `${name(role)} is ${pins.get(role)!.digest}`);
+}

@@ -1,0 +1,167 @@
+/** The first deploy: everything from an environment file to a healthy platform. Each step checks what exists, so a repeat resumes. */
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Environment } from "../../../environments/schema";
+import { UserError } from "../../command/errors";
+import { gvfxFor } from "../../command/invocation";
+import { writeCaFile } from "../../keys/rotation/files";
+import { initSecrets, type SecretInput } from "../../keys/secrets/init";
+import { readPaths, type AtPath } from "../../keys/secrets/state";
+import { lockFile } from "../../procedure/lock";
+import type { Reporter } from "../../procedure/reporter";
+import { runProcedure } from "../../procedure/runner";
+import type { Step } from "../../procedure/step";
+import { isDisposable } from "../../systems/connect";
+import type { Connection } from "../../systems/connection";
+import { lockFileOf } from "../../systems/image-lock";
+import type { StackId } from "../../systems/terraform/terraform";
+import { isFirstDeploy, RESET_INITIALIZE } from "../next";
+import { lackedSecrets } from "../secrets";
+import { deployOneStack, type DeployStacksOptions } from "../stacks";
+import { pinMissingImages, type OpenRegistry } from "./pin-images";
+import { unfinishedFile } from "./progress";
+import { untaintProtectedJobs } from "./protected-jobs";
+import { collectSecrets } from "./secrets";
+import { permitFirstBoot, type VolumeSystems } from "./volumes";
+
+/** Waits until the platform is seen to be healthy. @returns a summary @throws Error that lists what is unhealthy or unknown */
+export type CheckHealth = (connection: Connection, signal: AbortSignal) => Promise<string>;
+
+export interface FirstDeployOptions {
+  readonly stacks: DeployStacksOptions;
+  /** Connects with this Nomad token, or with the operator's own credentials. */
+  readonly connect: (nomadToken?: string) => Connection;
+  readonly secrets: SecretInput;
+  readonly openRegistry: OpenRegistry;
+  readonly volumes: (connection: Connection) => VolumeSystems;
+  readonly checkHealth: CheckHealth;
+}
+
+const STORE_ACCESS = "read, create and update the secrets";
+
+/** False for a state that cannot be read: the ordinary deploy reports why. */
+export async function needsFirstDeploy(
+  env: Environment,
+  { terraform, synthesize }: Pick<DeployStacksOptions, "terraform" | "synthesize">,
+): Promise<boolean> {
+  if (isDisposable(env)) return false;
+  await synthesize(env);
+  try {
+    const isUndeployed = async (stack: StackId) => isFirstDeploy(stack, await terraform.deployed(stack));
+    return (await isUndeployed("foundation")) || existsSync(unfinishedFile(env)) || (await isUndeployed("cutover"));
+  } catch {
+    return false;
+  }
+}
+
+export async function runFirstDeploy(env: Environment, options: FirstDeployOptions): Promise<void> {
+  const { write, signal } = options.stacks;
+  const gvfx = gvfxFor(env.name);
+  const steps = createSteps(env, options);
+  const reporter: Reporter = {
+    start(step) {
+      write(`== ${steps.indexOf(step) + 1}/${steps.length} ${step.title}`);
+      return { report: write, done: (note) => note && write(note) };
+    },
+  };
+  await runProcedure(
+    {
+      steps,
+      mutex: () => ({
+        release: lockFile(
+          join(".gvfx", env.name, "first-deploy.lock"),
+          (pid) => `another first deploy of "${env.name}" is running (process ${pid}).\nFix: wait for it`,
+        ),
+      }),
+      beforeStep: async () => writeFileSync(unfinishedFile(env), ""),
+      onFailure: (step) => write(`The first deploy stopped at "${step}". To resume it, run the same command again.`),
+      onSuccess: async () => rmSync(unfinishedFile(env)),
+    },
+    { signal, reporter },
+  );
+  write(
+    [
+      `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
+      `Commit ${lockFileOf(env)} and ${env.nomad.authorityFile}.`,
+      ...(env.backend.kind === "local" ? [`Back up ${env.backend.folder}: it has the cluster's keys and tokens.`] : []),
+      ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${RESET_INITIALIZE}.`] : []),
+      `Next: ${gvfx} status`,
+    ].join("\n"),
+  );
+}
+
+function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
+  const { terraform, synthesize, write } = options.stacks;
+  let { secrets } = options;
+
+  /** Undefined until foundation has been applied to its end. */
+  const connectAsManager = async (): Promise<Connection | undefined> => {
+    const token = (await terraform.outputs("foundation"))["management-token"];
+    return token === undefined ? undefined : options.connect(token);
+  };
+  let connection = options.connect();
+
+  const deploy = (stack: StackId): Step => ({
+    title: stack,
+    async run({ report }) {
+      for (const address of await untaintProtectedJobs(terraform, stack, (await synthesize(env)).stacks[stack]))
+        report(`${address} is kept: an earlier deploy registered it, and did not see it become healthy`);
+      const done = await deployOneStack(env, stack, {
+        ...options.stacks,
+        alone: true,
+        lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
+        permitFirstBoot: undefined,
+      });
+      if (!done) throw new UserError(`${stack} was not confirmed`);
+    },
+  });
+
+  return [
+    {
+      title: "image digests",
+      run: async () => (await pinMissingImages(env, options.openRegistry)).join("\n") || "all images are pinned",
+    },
+    {
+      title: "your secrets",
+      async run() {
+        const reader = env.vault ? connection : await connectAsManager();
+        const store = reader?.secrets(STORE_ACCESS);
+        // Nomad may be down until foundation is resumed.
+        const stored: ReadonlyMap<string, AtPath> | undefined = store
+          ? await readPaths(store).catch((error: unknown) => (env.vault ? Promise.reject(error) : undefined))
+          : new Map();
+        if (!stored) return "Nomad does not answer yet; they are checked after foundation";
+        secrets = await collectSecrets(env, stored, secrets);
+        return "none that a job requires is missing";
+      },
+    },
+    deploy("foundation"),
+    {
+      title: "CA file",
+      async run() {
+        const changed = await writeCaFile(env, terraform);
+        connection = (await connectAsManager()) ?? connection;
+        // An exported token is from before foundation. Without it, each stack gets its own from foundation's state.
+        if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
+        else write(`The other workspaces need foundation's tokens: ${gvfxFor(env.name)} hcp init (docs/hcp.md)`);
+        return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;
+      },
+    },
+    {
+      title: "secret store",
+      async run({ report }) {
+        const state = await initSecrets(env, connection.secrets(STORE_ACCESS), secrets, report);
+        const unset = state.secrets.flatMap(({ secret, state: of }) =>
+          of === "missing" && secret.path.startsWith("app/") ? [secret.field] : [],
+        );
+        if (unset.length > 0)
+          report(`the app starts without ${unset.join(", ")}. To set one: ${gvfxFor(env.name)} secrets put <field>`);
+      },
+    },
+    { title: "first-boot volumes", run: () => permitFirstBoot(env, options.volumes(connection)) },
+    deploy("data-plane"),
+    deploy("app"),
+    deploy("cutover"),
+    { title: "health check", run: ({ signal }) => options.checkHealth(connection, signal) },
+  ];
+}

@@ -1,0 +1,19 @@
+/** How far an environment's first deploy is, by the files on this machine. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Environment } from "../../../environments/schema";
+
+/** Exists from the start of a first deploy until its health check has passed. */
+export function unfinishedFile({ name }: Environment): string {
+  return join(".gvfx", name, "first-deploy.unfinished");
+}
+
+/** Runs no program, so it does not see a state in HCP Terraform. */
+export function firstDeployProgress(env: Environment): "not begun" | "unfinished" | "done" {
+  if (existsSync(unfinishedFile(env))) return "unfinished";
+  const { backend } = env;
+  const hasState = (stack: string): boolean =>
+    backend.kind === "local" && existsSync(join(backend.folder, `${stack}.tfstate`));
+  if (hasState("foundation")) return hasState("cutover") ? "done" : "unfinished";
+  return existsSync(env.nomad.authorityFile) ? "done" : "not begun";
+}

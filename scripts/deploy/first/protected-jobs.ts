@@ -1,0 +1,36 @@
+/** Lets a first deploy resume after the creation of a protected job failed or was interrupted. */
+import { z } from "zod";
+import type { SynthesizedStack } from "../../systems/terraform/manifest";
+import type { StackId, Terraform } from "../../systems/terraform/terraform";
+
+const stateSchema = z.object({
+  values: z
+    .object({
+      root_module: z.object({
+        resources: z.array(z.object({ address: z.string(), tainted: z.boolean().optional() })).default([]),
+      }),
+    })
+    .optional(),
+});
+
+/**
+ * Terraform taints such a job, and then refuses every plan, because prevent_destroy forbids its replacement.
+ * The job is registered and Nomad keeps restarting it, so it is kept; the final health check decides.
+ * @returns the addresses that were tainted
+ */
+export async function untaintProtectedJobs(
+  terraform: Pick<Terraform, "runReadOnly" | "untaint">,
+  stack: StackId,
+  synthesized: SynthesizedStack,
+): Promise<string[]> {
+  const guarded = Object.entries(synthesized.terraform.resource?.nomad_job ?? {}).flatMap(([name, { lifecycle }]) =>
+    lifecycle?.prevent_destroy ? [`nomad_job.${name}`] : [],
+  );
+  if (guarded.length === 0) return [];
+  const { values } = stateSchema.parse(JSON.parse((await terraform.runReadOnly(stack, ["show", "-json"])).output));
+  const addresses = (values?.root_module.resources ?? []).flatMap(({ address, tainted }) =>
+    tainted && guarded.includes(address) ? [address] : [],
+  );
+  for (const address of addresses) await terraform.untaint(stack, address);
+  return addresses;
+}

@@ -1,0 +1,46 @@
+/** Collects the operator's secrets before any machine changes, although their store may exist only after foundation. */
+import { ProblemError } from "../../../contracts/problem";
+import type { Environment } from "../../../environments/schema";
+import { Interrupted } from "../../command/errors";
+import { gvfxFor } from "../../command/invocation";
+import { askFrom, type SecretInput } from "../../keys/secrets/init";
+import { needsOf, stateOf, type AtPath } from "../../keys/secrets/state";
+
+/**
+ * Prompts for each secret that a job requires, and that neither the store nor the input has. Answers stay in memory.
+ * @param stored the store's content; empty before it exists
+ * @returns an input that needs no further prompt
+ * @throws ProblemError that lists the secrets which are still missing
+ */
+export async function collectSecrets(
+  env: Environment,
+  stored: ReadonlyMap<string, AtPath>,
+  input: SecretInput,
+): Promise<SecretInput> {
+  const state = stateOf(env, stored);
+  // Throws now, and not after foundation, if the file misspells a secret that would otherwise be generated.
+  for (const one of state.secrets) if (one.state === "missing") await askFrom(input)(one.secret, false);
+  const required = needsOf(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
+  const wanted = new Set(
+    required.flatMap((one) => (one.state === "missing" && one.secret.origin === "operator" ? [one.secret] : [])),
+  );
+  const values = new Map(input.values);
+  for (const { field, purpose } of wanted) {
+    if (values.has(field) || !input.prompt) continue;
+    const answer = await input.prompt(`${field} (${purpose}):`).catch((error: Error) => {
+      throw error.name === "ExitPromptError" ? new Interrupted() : error;
+    });
+    if (answer.trim() !== "") values.set(field, answer.trim());
+  }
+  const missing = [...wanted].filter(({ field }) => !values.has(field));
+  if (missing.length === 0) return { ...input, values, prompt: undefined };
+  throw new ProblemError(
+    "secrets-missing",
+    { fields: missing.map(({ field }) => field) },
+    [
+      "jobs cannot start without these secrets, so nothing was deployed:",
+      ...missing.map(({ field, purpose }) => `  ${field}: ${purpose}`),
+      `Fix: write them as KEY=value lines to a file, such as a copy of the app's .env, and run ${gvfxFor(env.name)} deploy --dotenv <file>`,
+    ].join("\n"),
+  );
+}

@@ -1,0 +1,126 @@
+/** Permits the first boot of the data node's volumes, once in an environment's life. */
+import { volumeFolder } from "../../../constructs/cluster/nomad-agent";
+import { kvPaths } from "../../../contracts/kv";
+import { ProblemError } from "../../../contracts/problem";
+import { JOBS } from "../../../contracts/services";
+import { quoted } from "../../../contracts/shell";
+import { Duration } from "../../../contracts/units";
+import { FIRST_BOOT_PERMIT, firstBootKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
+import type { Environment } from "../../../environments/schema";
+import { gvfxFor } from "../../command/invocation";
+import type { Connection } from "../../systems/connection";
+import { ConsulCluster } from "../../systems/consul/cluster";
+import { NomadClient } from "../../systems/nomad/client";
+import { runScript } from "../../systems/ssh";
+import type { Terraform } from "../../systems/terraform/terraform";
+
+export interface VolumeSystems {
+  /** Runs a script as root on the data node, and returns its output lines. */
+  readonly onDataNode: (script: string) => Promise<readonly string[]>;
+  readonly consul: () => Pick<ConsulCluster, "read" | "write">;
+  /** IDs of the platform's jobs, in Nomad or in data-plane's state. */
+  readonly knownJobs: () => Promise<readonly string[]>;
+}
+
+export function volumeSystems(connection: Connection, terraform: Pick<Terraform, "deployed">): VolumeSystems {
+  return {
+    onDataNode: (script) => runScript(connection.machine(connection.env.dataPlane.node), script),
+    consul() {
+      const { addresses, token, transport } = connection.consul();
+      return new ConsulCluster(addresses, token, transport);
+    },
+    knownJobs: async () => [
+      ...(await new NomadClient(connection.nomad("reader")).jobIds()),
+      ...(await terraform.deployed("data-plane")).flatMap((address) => /^nomad_job\.(.+)/.exec(address)?.[1] ?? []),
+    ],
+  };
+}
+
+/** What each job's guard takes for data (constructs/jobs/first-boot.ts). */
+const VOLUMES = [
+  { job: JOBS.postgres, hasData: "-s pgdata/PG_VERSION" },
+  { job: JOBS.objectstore, hasData: "-d .minio.sys" },
+] as const;
+/** Covers a pause at the confirmation and the download of images. A resumed deploy renews it. */
+const PERMIT_VALIDITY = Duration.hours(6);
+const STATES = ["data", "permitted", "empty"];
+
+/**
+ * Safe to repeat: the record in Consul is written after the permits, and before any job can consume them.
+ * @returns what it found or did
+ * @throws ProblemError when a volume is empty although the platform has run before
+ */
+export async function permitFirstBoot(env: Environment, systems: VolumeSystems): Promise<string> {
+  const { node, initializeEmptyVolumes } = env.dataPlane;
+  if (initializeEmptyVolumes) return "dataPlane.initializeEmptyVolumes is set, so every empty volume is initialized";
+  const volumes = await inspectVolumes(env, systems);
+  const inState = (wanted: string): string[] =>
+    volumes.flatMap(({ folder, state }) => (state === wanted ? folder : []));
+  const [empty, withData] = [inState("empty"), inState("data")];
+  if (withData.length === volumes.length) return `the volumes on ${node} have data, which is kept`;
+
+  const key = firstBootKey(env.nomad.namespace);
+  const consul = systems.consul();
+  const recorded = await consul.read(key);
+  const blank = [...inState("permitted"), ...empty];
+  // A volume that still has its permit belongs to a first boot that was interrupted.
+  const evidence =
+    (empty.length > 0 && recorded && `Consul's key ${key} records a first boot (${recorded.value})`) ||
+    (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
+    (await findEarlierRun(env, systems));
+  if (evidence) throw lostVolumeError(env, blank, evidence);
+  const writePermit = (folder: string): string =>
+    `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoted(`${folder}/${FIRST_BOOT_PERMIT}`)}`;
+  await systems.onDataNode(["set -e", ...blank.map(writePermit)].join("\n"));
+  if (!recorded) await consul.write(key, `${node}, ${new Date().toISOString()}`, undefined);
+  return `${blank.join(" and ")} on ${node} will be initialized once, without data`;
+}
+
+async function inspectVolumes(
+  env: Environment,
+  { onDataNode }: VolumeSystems,
+): Promise<{ readonly folder: string; readonly state: string }[]> {
+  const { volumesRoot, name } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
+  const folders = VOLUMES.map(({ job }) => volumeFolder(volumesRoot, hostVolume(job)));
+  const lines = await onDataNode(
+    VOLUMES.map(
+      ({ job, hasData }, at) =>
+        // Without root's rights, Postgres' folder would look empty.
+        `if ! cd ${quoted(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
+elif [ ${hasData} ]; then echo ${job}=data
+elif [ -e ${FIRST_BOOT_PERMIT} ]; then echo ${job}=permitted
+else echo ${job}=empty; fi`,
+    ).join("\n"),
+  );
+  return VOLUMES.map(({ job }, at) => {
+    const state = STATES.find((one) => lines.includes(`${job}=${one}`));
+    if (state) return { folder: folders[at], state };
+    throw new ProblemError(
+      "volume-unreadable",
+      { folder: folders[at] },
+      `${folders[at]} on ${name} is missing or not accessible, so it is unknown whether it has data.\n` +
+        `Fix: mount its disk, deploy foundation, and allow the SSH user sudo without a password`,
+    );
+  });
+}
+
+/** For environments of earlier releases, and of cdktf alone, which have no record. Every other job starts after the two with volumes. */
+async function findEarlierRun(env: Environment, { consul, knownJobs }: VolumeSystems): Promise<string | undefined> {
+  const { workerOwner } = kvPaths(env.nomad.namespace);
+  if (await consul().read(workerOwner)) return `Consul has the cutover stack's key ${workerOwner}`;
+  const known = await knownJobs();
+  const later = Object.values(JOBS).find((job) => !STATEFUL_JOBS.includes(job) && known.includes(job));
+  return later && `${later} was deployed`;
+}
+
+function lostVolumeError(env: Environment, empty: readonly string[], evidence: string): ProblemError {
+  const { node } = env.dataPlane;
+  return new ProblemError(
+    "volume-lost",
+    { node, empty, evidence },
+    `${empty.join(" and ")} on ${node} ${empty.length === 1 ? "is" : "are"} empty, but this is not the first boot: ${evidence}.\n` +
+      `The disk is not mounted or was lost. Nothing was initialized.\n` +
+      `Fix: mount the disk, or restore a backup: ${gvfxFor(env.name)} data restore --in-place --confirm ${env.name}\n` +
+      `To start without data on purpose, set dataPlane.initializeEmptyVolumes to true for one deploy.`,
+  );
+}

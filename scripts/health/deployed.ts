@@ -1,0 +1,42 @@
+/** The first deploy's final health check. Unlike `gvfx status`, it needs neither a backup nor the legacy host. */
+import { ProblemError } from "../../contracts/problem";
+import { Duration } from "../../contracts/units";
+import { pollUntil } from "../command/poll";
+import { commandHints } from "../systems/connect";
+import type { CommandHints, Connection } from "../systems/connection";
+import { lookAtPlatform } from "./status/look";
+import { jobsOf, platformProblems, type PlatformSeen, type Problem } from "./status/report";
+import { platformSources } from "./status/sources";
+
+/** Terraform does not wait for system jobs, whose images may still be downloading. */
+const DEADLINE = Duration.minutes(3);
+const INTERVAL = Duration.seconds(3);
+
+/** What could not be checked counts as a problem. */
+export function findDeployProblems(seen: PlatformSeen, hints: CommandHints): Problem[] {
+  const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
+    "error" in part && part.unasked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
+  );
+  return [...platformProblems(seen, jobsOf(seen), hints), ...unchecked];
+}
+
+/** @returns a summary @throws ProblemError that lists what is still unhealthy at the deadline */
+export async function waitUntilHealthy(connection: Connection, signal: AbortSignal): Promise<string> {
+  const hints = commandHints(connection.env);
+  const seen = await pollUntil(
+    () => lookAtPlatform(platformSources(connection)),
+    (platform) => findDeployProblems(platform, hints).length === 0,
+    { ms: DEADLINE.milliseconds, everyMs: INTERVAL.milliseconds, signal },
+  );
+  const problems = findDeployProblems(seen, hints);
+  if (problems.length === 0)
+    return `Nomad and Consul have leaders, ${seen.expected.jobs.length} jobs are healthy, and the API answers through ${seen.gateways.length} gateways`;
+  throw new ProblemError(
+    "unhealthy-after-deploy",
+    { problems },
+    [
+      `all stacks are applied, but the platform is not healthy after ${DEADLINE}:`,
+      ...problems.map(({ what, help }) => `  ${what}\n    Fix: ${help}`),
+    ].join("\n"),
+  );
+}
