@@ -1,12 +1,16 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { production } from "../../../environments/example";
+import { parseEnvironment } from "../../../environments/parse";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { previewCommand } from "../../../scripts/deploy/preview/command";
 import { STACK_IDS } from "../../../synth";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
+import { colocated } from "../../environments/colocated";
+import { LONG_NAMES } from "./platform";
 import { expectRefused } from "../../environments/refused";
 import { environment } from "../../jobs/worked-example";
 
@@ -27,10 +31,10 @@ afterEach(() => {
 });
 
 /** On a machine without programs and credentials. */
-const preview = async (of: () => Environment): Promise<string> => {
+const preview = async (of: () => Environment, args: readonly string[] = []): Promise<string> => {
   let complained = "";
   const io = { variables: { PATH: folder }, write: (text: string) => void (written += text), look: {} };
-  await parsed(previewCommand(of, io), [], (text) => void (complained += text));
+  await parsed(previewCommand(of, io), args, (text) => void (complained += text));
   return complained;
 };
 
@@ -40,6 +44,31 @@ test("synthesizes, prints, writes the page and ends with what to do next", async
   for (const id of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", id, "cdk.tf.json"))).toBe(true);
   expect(readFileSync(join("dist", "preview", "index.html"), "utf8")).toContain("<h1>production</h1>");
   expectTranscript("preview", [], { written, complained, status: process.exitCode });
+});
+
+test.each([
+  ["the example", production],
+  ["long names", LONG_NAMES],
+  ["existing machines without Vault", colocated],
+])("%s: one screen, which ends with the next command", async (_, input) => {
+  expect(await preview(() => parseEnvironment("production", input))).toBe("");
+  const lines = written.trimEnd().split("\n");
+  // npm prints four lines before them.
+  expect(lines.length).toBeLessThanOrEqual(20);
+  expect(lines.filter((line) => line.length > 100)).toEqual([]);
+  expect(lines.at(-2)).toBe("Next: npm run gvfx -- init");
+});
+
+test("--all prints the details; without Vault, neither they nor the page name it", async () => {
+  await preview(() => parseEnvironment("production", colocated), ["--all"]);
+  const page = readFileSync(join("dist", "preview", "index.html"), "utf8");
+  for (const shown of [written, page]) {
+    expect(shown).toContain("secrets/app/trading");
+    // A guardrail's own text is the same for every environment.
+    expect(shown.replace("Templates and Vault blocks", "")).not.toMatch(/vault/i);
+  }
+  expect(written.match(/existing\s+Consul\s+server/g)).toHaveLength(3);
+  expect(page).toContain("3 servers on the nodes");
 });
 
 test("a wrong environment prints its errors and writes nothing", async () => {

@@ -1,10 +1,18 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { somebodys } from "../../environments/somebody";
 import { machineReport, type ProgramAnswer } from "../../../scripts/deploy/preview/machine";
+
+const home = process.cwd();
+let checkout: string;
+beforeEach(() => process.chdir((checkout = mkdtempSync(join(tmpdir(), "gvfx-machine-")))));
+afterEach(() => {
+  process.chdir(home);
+  rmSync(checkout, { recursive: true });
+});
 
 const own = somebodys(production);
 const environment = parseEnvironment("production", own);
@@ -38,16 +46,16 @@ const missing = async (
     .filter((check) => !check.present)
     .map((check) => check.name);
 
-test("a machine with everything lacks only what foundation makes, and goes on to the first diff", async () => {
+test("a machine with everything lacks nothing, and is sent to the deploy", async () => {
   const report = await machineReport(environment, ALL, programs(COMPLETE));
-  expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual(["NOMAD_TOKEN"]);
+  expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
   expect(report.checks.find((check) => check.name === "Docker engine")?.detail).toBe("28.0.1");
-  expect(report.next.command).toBe("npm run gvfx -- diff foundation");
+  expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
 test("the worked example is to be filled in first, and names each value; nothing is sent to its addresses", async () => {
   const report = await machineReport(parseEnvironment("production", production), ALL, programs(COMPLETE));
-  expect(report.next.command).toContain("environments/production.ts");
+  expect(report.next.command).toBe("npm run gvfx -- init");
   expect(report.toFillIn.map(({ path }) => path)).toEqual(
     expect.arrayContaining([
       "versions.nomad.sha256",
@@ -69,7 +77,6 @@ test("a bare machine lacks each thing by name, and is sent to the doctor", async
     "TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET, or TAILSCALE_API_KEY",
     "CONSUL_HTTP_TOKEN",
     "VAULT_TOKEN",
-    "NOMAD_TOKEN",
     "CONSUL_CACERT",
     "VAULT_CACERT",
   ]);
@@ -95,18 +102,17 @@ test("an OAuth client needs both halves", async () => {
   );
   expect(
     await missing({ ...others, TAILSCALE_OAUTH_CLIENT_ID: "id", TAILSCALE_OAUTH_CLIENT_SECRET: "secret" }),
-  ).toEqual(["NOMAD_TOKEN"]);
+  ).toEqual([]);
 });
 
 test("an authority may be one that the system knows: its absence does not hold up the next step", async () => {
   const { CONSUL_CACERT: _consul, VAULT_CACERT: _vault, ...known } = ALL;
   const report = await machineReport(environment, known, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
-    "NOMAD_TOKEN",
     "CONSUL_CACERT",
     "VAULT_CACERT",
   ]);
-  expect(report.next.command).toBe("npm run gvfx -- diff foundation");
+  expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
 test("an agent without a key is no agent", async () => {
@@ -136,7 +142,6 @@ test("only what the environment uses is asked for", async () => {
   expect(await missing({ SSH_AUTH_SOCK: "/agent" }, COMPLETE, elsewhere)).toEqual([
     "CONSUL_HTTP_TOKEN",
     "VAULT_TOKEN",
-    "NOMAD_TOKEN",
     "CONSUL_CACERT",
     "VAULT_CACERT",
   ]);
@@ -150,7 +155,7 @@ test("only what the environment uses is asked for", async () => {
       workspacePrefix: "gvfx",
     },
   });
-  expect(await missing(ALL, COMPLETE, hcp)).toEqual(["NOMAD_TOKEN", "TF_TOKEN_app_terraform_io"]);
+  expect(await missing(ALL, COMPLETE, hcp)).toEqual(["TF_TOKEN_app_terraform_io"]);
 });
 
 test("no value of a credential is shown", async () => {
@@ -170,4 +175,24 @@ test("a Terraform that answers slowly is not one without a version", async () =>
     present: false,
     detail: expect.stringContaining("1.5 s"),
   });
+});
+
+test.each([
+  [[".gvfx/state/production/foundation.tfstate"], "deploy"],
+  [[".gvfx/state/production/foundation.tfstate", ".gvfx/state/production/cutover.tfstate"], "status"],
+  [[environment.nomad.authorityFile], "status"],
+  [[environment.nomad.authorityFile, ".gvfx/production/first-deploy.unfinished"], "deploy"],
+])("with %j, the next command is %s", async (files, command) => {
+  for (const file of files) {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, "");
+  }
+  expect((await machineReport(environment, {}, programs({}))).next.command).toBe(`npm run gvfx -- ${command}`);
+});
+
+test("TERRAFORM_BINARY_NAME selects the program that is checked", async () => {
+  const { terraform: _, ...others } = COMPLETE;
+  const variables = { ...ALL, TERRAFORM_BINARY_NAME: "tofu" };
+  expect(await missing(variables, { ...others, tofu: terraform("1.11.0") })).toEqual([]);
+  expect(await missing(variables, COMPLETE)).toEqual(["tofu"]);
 });

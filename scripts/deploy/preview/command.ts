@@ -1,4 +1,4 @@
-/** `gvfx preview`, which `npm start` runs: synthesize, check, print, and write the page. */
+/** `gvfx preview`, which `npm start` runs: synthesize, check, print a summary, and write the page. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
@@ -6,10 +6,11 @@ import { imageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
+import { gvfxFor } from "../../command/invocation";
 import { machineReport } from "./machine";
 import { previewPage } from "./page";
 import { readSynthesized } from "../../systems/terraform/manifest";
-import { machineText, previewText, type TextOptions } from "./text";
+import { machineText, previewText, summaryText, type TextOptions } from "./text";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const PAGE = join("dist", "preview", "index.html");
@@ -25,13 +26,16 @@ export interface PreviewDependencies extends CommandIo {
 export function previewCommand(environment: () => Environment, io: PreviewDependencies = {}): Command {
   const { look = terminalLook(), write = (text) => void process.stdout.write(text) } = io;
   return declareExitCodes(new Command("preview"), { onError: EXIT.failed })
-    .description(
-      "synthesizes and checks the stacks, prints what would be deployed, and writes it as a page with a drawing",
-    )
-    .action(createActionFactory(environment, { ...io, write })((task) => preview(task, look)));
+    .description("summarize what would be deployed, write the details as a page, and name the next command")
+    .option("--all", "also print the details, and what this machine lacks", false)
+    .action(
+      createActionFactory(environment, { ...io, write })((task, { all }: { readonly all: boolean }) =>
+        preview(task, look, all),
+      ),
+    );
 }
 
-async function preview(task: CommandContext, look: TextOptions): Promise<void> {
+async function preview(task: CommandContext, look: TextOptions, all: boolean): Promise<void> {
   // Wrong environments throw here, before anything is written.
   const environment = task.env;
   // Programs are asked while the stacks are synthesized.
@@ -42,8 +46,12 @@ async function preview(task: CommandContext, look: TextOptions): Promise<void> {
   mkdirSync(dirname(PAGE), { recursive: true });
   writeFileSync(PAGE, previewPage(model));
 
+  const report = await asked;
+  const details = `${PAGE}, or ${gvfxFor(environment.name)} preview --all`;
   task.write(
-    [previewText(model, look), `The same with a drawing: ${PAGE}\n`, machineText(await asked, look)].join("\n"),
+    all
+      ? [previewText(model, look), `The same with a drawing: ${PAGE}\n`, machineText(report, look)].join("\n")
+      : summaryText(model, report, details, look),
   );
 }
 

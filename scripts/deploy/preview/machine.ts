@@ -1,16 +1,18 @@
 /** What this machine has and lacks for a diff or a deploy. Of credentials, only their presence is checked. */
 import { execFile } from "node:child_process";
 import { documentationValues, leadsNowhere, type DocumentationValue } from "../../../environments/documentation";
-import { fileOf } from "../../../environments/load";
-import { IN_CHECKOUT } from "../../../environments/place";
 import type { Environment } from "../../../environments/schema";
 import { GVFX, gvfxFor } from "../../command/invocation";
+import { firstDeployProgress } from "../first/progress";
+import { terraformBinary } from "../../systems/terraform/binary";
 import { hostTokenVariable } from "../../systems/terraform/token";
 import { pluralize } from "../../command/format";
 
 export interface MachineCheck {
   readonly name: string;
   readonly present: boolean;
+  /** A deploy may work without it. @default false */
+  readonly optional?: boolean;
   /** What was found, or what it is needed for and how to get it. */
   readonly detail: string;
 }
@@ -46,17 +48,21 @@ export async function machineReport(
   variables: Readonly<Record<string, string | undefined>>,
   run: RunProgram = programsWith(variables),
 ): Promise<MachineReport> {
-  const [terraform, docker, ssh] = await Promise.all([terraformCheck(run), dockerCheck(run), sshCheck(variables, run)]);
-  const credentials = [ssh, ...credentialsOf(env).map((credential) => credentialCheck(credential, variables))];
-  const checks = [terraform, docker, ...credentials];
+  const [terraform, docker, ssh] = await Promise.all([
+    terraformCheck(terraformBinary(variables), run),
+    dockerCheck(run),
+    sshCheck(variables, run),
+  ]);
+  const credentials = credentialsOf(env).map((credential) => credentialCheck(credential, variables));
+  const checks = [terraform, { ...docker, optional: true }, ssh, ...credentials];
   const toFillIn = documentationValues(env);
-  return { checks, toFillIn, next: leadsNowhere(toFillIn) ? fillIn(env) : nextStep(env, terraform, credentials) };
+  return { checks, toFillIn, next: nextStep(env, toFillIn, checks) };
 }
 
-async function terraformCheck(run: RunProgram): Promise<MachineCheck> {
-  const name = "Terraform";
+async function terraformCheck(binary: string, run: RunProgram): Promise<MachineCheck> {
+  const name = binary === "terraform" ? "Terraform" : binary;
   const need = `${LEAST_TERRAFORM.join(".")} or later is needed to diff and deploy: https://developer.hashicorp.com/terraform/install`;
-  const { stdout, failure } = await run("terraform", ["version", "-json"]);
+  const { stdout, failure } = await run(binary, ["version", "-json"]);
   if (failure) return { name, present: false, detail: `${failure}; ${need}` };
   const version = /"terraform_version":\s*"([^"]+)"/.exec(stdout)?.[1] ?? "";
   const [major, minor] = version.split(".").map(Number);
@@ -95,6 +101,7 @@ interface Credential {
   /** Any one of these sets of variables. */
   readonly anyOf: readonly (readonly string[])[];
   readonly purpose: string;
+  readonly optional?: boolean;
 }
 
 /** Credentials that a deploy of this environment reads, in the order of the stacks. */
@@ -112,14 +119,11 @@ function credentialsOf(env: Environment): Credential[] {
         ]
       : []),
     { anyOf: [["CONSUL_HTTP_TOKEN"]], purpose: "foundation and cutover write Consul roles, policies and keys" },
-    { anyOf: [["VAULT_TOKEN"]], purpose: "foundation writes Vault's auth method, roles and policies" },
-    {
-      anyOf: [["NOMAD_TOKEN"]],
-      purpose:
-        "foundation makes them: deployer-token for data-plane and app, management-token for cutover, which writes ACL policies",
-    },
+    ...(env.vault
+      ? [{ anyOf: [["VAULT_TOKEN"]], purpose: "foundation writes Vault's auth method, roles and policies" }]
+      : []),
     ...caCredentials("Consul", env.consul.address),
-    ...caCredentials("Vault", env.vault.address),
+    ...(env.vault ? caCredentials("Vault", env.vault.address) : []),
     ...(env.backend.kind === "hcp"
       ? [{ anyOf: [[hostTokenVariable(env.backend.hostname)]], purpose: "every stack's state is in HCP Terraform" }]
       : []),
@@ -128,45 +132,40 @@ function credentialsOf(env: Environment): Credential[] {
 
 function caCredentials(service: string, address: string): Credential[] {
   const purpose = `file with the authority of ${service}'s certificate, where the system does not know it`;
-  return address.startsWith("https:") ? [{ anyOf: [[`${service.toUpperCase()}_CACERT`]], purpose }] : [];
+  return address.startsWith("https:")
+    ? [{ anyOf: [[`${service.toUpperCase()}_CACERT`]], purpose, optional: true }]
+    : [];
 }
 
 function credentialCheck(
-  { anyOf, purpose }: Credential,
+  { anyOf, purpose, optional }: Credential,
   variables: Readonly<Record<string, string | undefined>>,
 ): MachineCheck {
   const set = anyOf.find((names) => names.every((name) => variables[name]));
   if (set) return { name: set.join(" and "), present: true, detail: "set" };
-  return { name: anyOf.map((names) => names.join(" and ")).join(", or "), present: false, detail: purpose };
-}
-
-function fillIn(env: Environment): MachineReport["next"] {
-  return {
-    command: `fill in ${fileOf(env.name)}`,
-    why:
-      'the values above are the worked example\'s and belong to nobody (README, "Your own platform"); then ' +
-      (IN_CHECKOUT ? "npm start" : `${GVFX} preview`),
-  };
+  return { name: anyOf.map((names) => names.join(" and ")).join(", or "), present: false, optional, detail: purpose };
 }
 
 function nextStep(
   env: Environment,
-  terraform: MachineCheck,
-  credentials: readonly MachineCheck[],
+  toFillIn: readonly DocumentationValue[],
+  checks: readonly MachineCheck[],
 ): MachineReport["next"] {
-  // Foundation makes NOMAD_TOKEN, so it cannot be set before. The system may know the authority already.
-  const missing = [terraform, ...credentials].filter(
-    (check) => !check.present && check.name !== "NOMAD_TOKEN" && !check.name.endsWith("_CACERT"),
-  );
-  if (missing.length > 0)
+  if (leadsNowhere(toFillIn))
     return {
-      command: `${gvfxFor(env.name)} doctor`,
-      why: "checks nodes, Consul, Vault, the registry and the tailnet before a deploy, and says how to fix them; changes nothing",
+      command: `${GVFX} init`,
+      why: "discovers your machines and writes your environment file; changes no machine",
     };
-  return {
-    command: `${gvfxFor(env.name)} diff foundation`,
-    why: `shows what the first stack would create; before its deploy: ${gvfxFor(env.name)} doctor`,
-  };
+  const gvfx = gvfxFor(env.name);
+  const progress = firstDeployProgress(env);
+  if (progress === "done") return { command: `${gvfx} status`, why: "shows whether the platform is healthy" };
+  if (progress === "unfinished") return { command: `${gvfx} deploy`, why: "resumes the first deploy" };
+  if (checks.some(({ present, optional }) => !present && !optional))
+    return {
+      command: `${gvfx} doctor`,
+      why: "checks everything that a deploy needs, and prints the fixes; changes nothing",
+    };
+  return { command: `${gvfx} deploy`, why: "deploys the whole platform, and asks before each stack is applied" };
 }
 
 /** A preview uses no network, so Terraform must not look for a newer version. SIGKILL, because on SIGTERM Terraform ends as if it had answered. */

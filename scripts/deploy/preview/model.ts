@@ -12,6 +12,7 @@ import { nodeModels, type NodeModel } from "./model/nodes";
 import { secretModels, type SecretPathModel } from "./model/secrets";
 import { stackModels, stackOfJob, type StackModel } from "./model/stacks";
 import type { SynthesizedStack } from "../../systems/terraform/manifest";
+import { secretStoreName } from "../../systems/secret-store";
 import { pluralize } from "../../command/format";
 
 export interface PlatformModel {
@@ -23,6 +24,8 @@ export interface PlatformModel {
   readonly parties: readonly Party[];
   readonly flows: readonly Flow[];
   readonly access: AccessModel;
+  /** "Vault" or "Nomad Variables". */
+  readonly secretStore: string;
   readonly secrets: readonly SecretPathModel[];
   readonly images: readonly ImageModel[];
   /** A deploy of an image without a digest is refused. */
@@ -58,6 +61,7 @@ export function platformModel(
     parties: [...jobParties, ...otherParties(environment)],
     flows: flows(environment, ordered),
     access: accessModel(environment),
+    secretStore: secretStoreName(environment),
     secrets: secretModels(environment),
     images: imageModels(environment, lock, ordered),
     requireImageDigests: environment.requireImageDigests,

@@ -21,7 +21,41 @@ function painter(colour: boolean): Paint {
   return (emphasis, text) => (colour ? `\u001b[${ANSI[emphasis]}m${text}\u001b[0m` : text);
 }
 
-/** What would be deployed. */
+const SUMMARY_WIDTH = 100;
+
+/** One screen: the digest, what is missing, and the next command. @param details where to find the rest */
+export function summaryText(
+  model: PlatformModel,
+  report: MachineReport,
+  details: string,
+  options: TextOptions = {},
+): string {
+  const width = Math.min(options.width ?? SUMMARY_WIDTH, SUMMARY_WIDTH);
+  const paint = painter(options.colour ?? false);
+  const missing = report.checks.flatMap(({ name, present, optional }) => (present || optional ? [] : [name]));
+  const examples = byPart(report.toFillIn).map(([part]) => part);
+  const rows = [
+    ...(examples.length > 0
+      ? [["example", `${pluralize(report.toFillIn.length, "placeholder")} in ${listed(examples)}`]]
+      : []),
+    ...(missing.length > 0 ? [["missing", missing.join("; ")]] : []),
+    ["details", details],
+  ];
+  return [
+    digestText(model, width, paint),
+    "",
+    ...table(rows, { width }),
+    "",
+    ...nextLines(report, width, paint),
+    "",
+  ].join("\n");
+}
+
+function nextLines({ next }: MachineReport, width: number, paint: Paint): string[] {
+  return [`${paint("heading", "Next:")} ${next.command}`, ...sentence(next.why, { width, indent: 6 })];
+}
+
+/** What would be deployed, in full. */
 export function previewText(model: PlatformModel, { width = 100, colour = false }: TextOptions = {}): string {
   const paint = painter(colour);
   const sections: readonly (readonly [string, readonly string[]])[] = [
@@ -36,7 +70,7 @@ export function previewText(model: PlatformModel, { width = 100, colour = false 
     ],
     ["Jobs", jobLines(model, width)],
     ["Who may reach what", accessLines(model, width)],
-    ["Secrets in Vault (* must exist before a deploy; + the path must, empty or not)", secretLines(model, width)],
+    [`Secrets in ${model.secretStore} (* required; + the path is required, even if empty)`, secretLines(model, width)],
     ["Images", imageLines(model, width)],
   ];
   return (
@@ -70,8 +104,7 @@ export function machineText(report: MachineReport, { width = 100, colour = false
       paint("heading", "For more than a preview, on this machine"),
       ...painted,
       "",
-      `${paint("heading", "Next:")} ${report.next.command}`,
-      ...sentence(report.next.why, { width, indent: 6 }),
+      ...nextLines(report, width, paint),
     ].join("\n") + "\n"
   );
 }
@@ -155,10 +188,10 @@ function secretLines({ secrets }: PlatformModel, width: number): string[] {
 
 function imageLines(model: PlatformModel, width: number): string[] {
   return table(
-    model.images.map(({ repository, digest: pinned, source }) => [
+    model.images.map(({ repository, digest: pinned, tag }) => [
       pinned ? "pinned" : "unpinned",
       repository,
-      pinned ?? (source ? `from ${source}` : "no version chosen yet"),
+      pinned ?? `from ${tag}`,
     ]),
     { width },
   );

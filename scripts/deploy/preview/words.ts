@@ -22,7 +22,7 @@ export function digest(model: PlatformModel): DigestLine[] {
   const apps = model.nodes.filter((node) => node.role === "app").map((node) => node.name);
   const witnesses = model.nodes.filter((node) => node.role === "witness").map((node) => node.name);
   const secrets = model.secrets.flatMap((path) => path.fields);
-  const brought = secrets.filter((secret) => secret.origin === "operator").length;
+  const prompted = secrets.filter(({ origin, required }) => required && origin === "operator").length;
   const unpinned = model.images.filter((image) => image.digest === null);
   return [
     {
@@ -45,7 +45,7 @@ export function digest(model: PlatformModel): DigestLine[] {
     },
     {
       about: "secrets",
-      text: `${secrets.filter((secret) => secret.required).length} of ${pluralize(secrets.length, "secret")} must exist in Vault before a deploy; ${brought} are an operator's to bring`,
+      text: `${secrets.filter((secret) => secret.required).length} of ${pluralize(secrets.length, "secret")} are required, in ${model.secretStore}; ${prompted ? `you supply ${prompted} of them` : "all of them are generated"}`,
       attention: false,
     },
     {
@@ -58,8 +58,8 @@ export function digest(model: PlatformModel): DigestLine[] {
 
 function imagesText(unpinned: number, all: number, required: boolean): string {
   if (unpinned === 0) return `all ${all} are pinned by digest`;
-  const which = `${unpinned} of ${all} have no digest in images.lock.json`;
-  return required ? `${which}: their deploy is refused` : `${which}; this environment deploys them all the same`;
+  const which = `${unpinned} of ${all} have no digest yet`;
+  return required ? `${which}: the first deploy pins them` : `${which}; this environment deploys them all the same`;
 }
 
 export interface CrossingLine extends Crossing {

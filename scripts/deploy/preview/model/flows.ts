@@ -1,5 +1,5 @@
 /** Who calls whom, read from the jobs themselves, so the drawing cannot differ from them. */
-import { SECRETS } from "../../../../contracts/secrets";
+import { secretPathsFor, SECRETS } from "../../../../contracts/secrets";
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import { hasTailnet, legacyHasOwnHost, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
@@ -42,6 +42,9 @@ export function otherParties(env: Environment): Party[] {
   const { tailnet, legacy } = env;
   // Each app node and the witness.
   const voters = env.nodes.length + 1;
+  const consulOnNodes = env.consul.servers.every((server) =>
+    [...env.nodes, env.witness].some(({ tailnetAddress }) => tailnetAddress === server),
+  );
   const existing = (servers: number): string => pluralize(servers, "existing server");
   return [
     ...(tailnet.enabled
@@ -56,8 +59,17 @@ export function otherParties(env: Environment): Party[] {
       label: "Nomad servers",
       detail: `quorum ${Math.floor(voters / 2) + 1} of ${voters}`,
     },
-    { id: PARTIES.consul, kind: "outside", label: "Consul", detail: existing(env.consul.servers.length) },
-    { id: PARTIES.vault, kind: "outside", label: "Vault", detail: existing(env.vault.servers.length) },
+    {
+      id: PARTIES.consul,
+      kind: "outside",
+      label: "Consul",
+      detail: consulOnNodes
+        ? `${pluralize(env.consul.servers.length, "server")} on the nodes`
+        : existing(env.consul.servers.length),
+    },
+    ...(env.vault
+      ? [{ id: PARTIES.vault, kind: "outside" as const, label: "Vault", detail: existing(env.vault.servers.length) }]
+      : []),
     {
       id: PARTIES.exchanges,
       kind: "outside",
@@ -111,7 +123,7 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): F
   )) {
     if (!env.legacy.retired) found.push({ from, to: PARTIES.legacy, ports: [port], what: "until traffic is switched" });
   }
-  return [...found, ...secretFlows(env, from, specs), ...clusterFlows(spec)];
+  return [...found, ...secretFlows(env, from, specs), ...clusterFlows(env, spec)];
 }
 
 /** The secrets that a job may read show whom it calls. */
@@ -128,7 +140,7 @@ function secretFlows(env: Environment, from: JobName, specs: readonly JobSpec[])
   ];
 }
 
-function clusterFlows({ id, group: { tasks } }: JobSpec): Flow[] {
+function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow[] {
   return [
     ...(tasks.some((task) => task.vaultRole)
       ? [
@@ -139,6 +151,9 @@ function clusterFlows({ id, group: { tasks } }: JobSpec): Flow[] {
             what: "reads its secrets by workload identity",
           },
         ]
+      : []),
+    ...(!env.vault && secretPathsFor(id).length > 0
+      ? [{ from: id, to: PARTIES.nomad, ports: [], what: "reads its secrets by workload identity" }]
       : []),
     ...(tasks.some((task) => task.readsConsul)
       ? [{ from: id, to: PARTIES.consul, ports: [], what: "reads Consul through its node's agent" }]
@@ -151,7 +166,6 @@ function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
   if (!hasTailnet(env)) return [];
   const { tailnet, legacy } = env;
   const tags = tailnetTags(env);
-  const legacyTag = legacyHasOwnHost(env) ? tags.legacy : tags.app;
   const listeners = [
     ...specs.map((spec) => ({
       to: spec.id as string,
@@ -159,9 +173,21 @@ function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
       ports: spec.group.ports.flatMap((p) => (p.static === undefined ? [] : [Number(p.static)])),
     })),
     { to: PARTIES.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
-    { to: PARTIES.consul, tags: [tailnet.consulTag], ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps] },
-    { to: PARTIES.vault, tags: [tailnet.vaultTag], ports: [CLUSTER_PORTS.vault] },
-    ...(legacy.retired ? [] : [{ to: PARTIES.legacy, tags: [legacyTag], ports: [...Object.values(legacy.ports)] }]),
+    {
+      to: PARTIES.consul,
+      tags: [tailnet.consulTag ?? tags.server],
+      ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps],
+    },
+    ...(env.vault ? [{ to: PARTIES.vault, tags: [tailnet.vaultTag], ports: [CLUSTER_PORTS.vault] }] : []),
+    ...(legacy.retired
+      ? []
+      : [
+          {
+            to: PARTIES.legacy,
+            tags: [legacyHasOwnHost(env) ? tags.legacy : tags.app],
+            ports: [...Object.values(legacy.ports)],
+          },
+        ]),
   ];
   const people = [
     { id: PARTIES.users, group: tailnet.userGroup },

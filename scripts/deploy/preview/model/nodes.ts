@@ -1,5 +1,5 @@
 /** The machines. */
-import type { Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 
 export interface NodeModel {
   readonly name: string;
@@ -20,7 +20,7 @@ export function nodeModels(env: Environment): NodeModel[] {
       address: node.tailnetAddress,
       role: "app" as const,
       data: node.name === env.dataPlane.node,
-      runs: "Nomad server and client, Consul agent, Docker",
+      runs: `Nomad server and client, ${consulOn(env, node)}, Docker`,
       machine: "exists already",
     })),
     {
@@ -28,8 +28,13 @@ export function nodeModels(env: Environment): NodeModel[] {
       address: env.witness.tailnetAddress,
       role: "witness",
       data: false,
-      runs: "Nomad server, Consul agent; no jobs",
+      runs: `Nomad server, ${consulOn(env, env.witness)}; no jobs`,
       machine: env.vultr.enabled ? `Vultr ${env.vultr.plan} in ${env.vultr.region}` : "exists already",
     },
   ];
+}
+
+function consulOn(env: Environment, node: { readonly name: string; readonly tailnetAddress?: string }): string {
+  if (!hasExistingConsul(env, node.name)) return "Consul agent";
+  return `existing Consul ${env.consul.servers.some((server) => server === node.tailnetAddress) ? "server" : "agent"}`;
 }

@@ -114,24 +114,24 @@ function access({ access: model }: PlatformModel): Html {
 ${dataTable("grants", ["from", "to", "ports", "why"], rows)}`;
 }
 
-function secrets({ secrets: paths }: PlatformModel): Html {
+function secrets({ secrets: paths, secretStore }: PlatformModel): Html {
   const rows = paths.map(({ path, mustExist, readers, fields }) => [
-    html`${code(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty: vault kv put ${path} note=none</small>` : ""}`,
+    html`${code(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty</small>` : ""}`,
     html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${code(field)}<small>${required ? "must exist" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
-  return html`<p>What must exist in Vault, and where. A program can make the generated and derived ones; those of an operator come from an account elsewhere.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
+  return html`<p>What must exist in ${secretStore}, and where. The first deploy creates the generated and derived ones, and asks for the operator's.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
 }
 
 function images(model: PlatformModel): Html {
-  const rows = model.images.map(({ repository, digest: pinned, source, jobs: users }) => [
+  const rows = model.images.map(({ repository, digest: pinned, tag, jobs: users }) => [
     code(repository),
     pinned ? html`<span class="state">pinned</span>` : html`<span class="state attention">no digest</span>`,
-    pinned ? code(pinned) : source ? `to be resolved from ${source}` : "no version chosen yet",
+    pinned ? code(pinned) : `to be resolved from ${tag}`,
     users.join(", "),
   ]);
   const consequence = model.requireImageDigests
-    ? "An image without a digest previews and diffs; its deploy is refused."
+    ? "The first deploy pins an image that has none; any other deploy refuses it."
     : "This environment deploys images without a digest, too.";
   return html`<p>Digests are kept in images.lock.json. ${consequence}</p>${dataTable("images", ["image", "state", "digest", "run by"], rows)}`;
 }
