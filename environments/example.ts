@@ -21,7 +21,9 @@ oTQS69RdzkUCIHH/rGlX7n+dx+L3OzJ+/MxOYoQliBsbFzrLk4QRRtli
 -----END CERTIFICATE-----
 `;
 
-export const production: EnvironmentInput = withDefaults({
+export type InputWithVault = EnvironmentInput & { vault: NonNullable<EnvironmentInput["vault"]> };
+
+export const production = withDefaults({
   name: "production",
   versions: { nomad: { sha256: "0".repeat(64) }, consul: { sha256: "0".repeat(64) } },
   nodes: [
@@ -104,12 +106,12 @@ export const production: EnvironmentInput = withDefaults({
     },
     timescale: { host: "127.0.0.1", database: "goldviewfx" },
   },
-});
+}) as InputWithVault;
 
 const [first, second] = production.nodes;
 
 /** A second cluster on the tailnet. What it does not say, it shares with the first. */
-export const staging: EnvironmentInput = {
+export const staging: InputWithVault = {
   ...production,
   name: "staging",
   nodes: [

@@ -1,8 +1,7 @@
 /** What production.ts was before it became the example without Vault. Files that import it by the package's name get this. */
-import { production as example } from "./example";
-import type { EnvironmentInput } from "./schema";
+import { production as example, type InputWithVault } from "./example";
 
-export const production: EnvironmentInput = {
+export const production: InputWithVault = {
   ...example,
   nomad: {
     ...example.nomad,

@@ -4,9 +4,7 @@ import { dirname, relative, resolve } from "node:path";
 import { decoded } from "../contracts/text-file";
 import { compiled, evaluated, SourceError, wrapped } from "./compile.cjs";
 import { SOURCES } from "./place";
-import { production } from "./production";
 import type { Environment } from "./schema";
-import { isShippedExample } from "./shipped";
 
 const PACKAGE = "tv-goldviewfx-platform";
 
@@ -17,9 +15,10 @@ export function isPath(selector: string): boolean {
 
 /**
  * What a file says. It may import the platform's own files as "tv-goldviewfx-platform/environments/…", wherever it lies.
+ * @param productionModule what it gets for "…/environments/production", below the sources. @default that file
  * @throws SourceError when there is none, or it cannot be run
  */
-export function readEnvironmentFile(file: string): unknown {
+export function readEnvironmentFile(file: string, productionModule?: string): unknown {
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
     throw new SourceError(
       `${file}: there is no such file\n` +
@@ -40,10 +39,7 @@ export function readEnvironmentFile(file: string): unknown {
     sourcemap: "external",
     alias: {
       [PACKAGE]: SOURCES,
-      // A deployed file that spreads the shipped example must not change its layout with it.
-      ...(isShippedExample("production", production)
-        ? { [`${PACKAGE}/environments/production`]: resolve(SOURCES, "environments/former-production.ts") }
-        : {}),
+      ...(productionModule ? { [`${PACKAGE}/environments/production`]: resolve(SOURCES, productionModule) } : {}),
     },
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
 import { isPath, readEnvironmentFile, seenFrom } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
+import { labExistingMachines } from "./lab-existing";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment } from "./parse";
 import { IN_CHECKOUT, mustBeRoot, SOURCES } from "./place";
@@ -18,13 +19,14 @@ import { withDefaults } from "./with-defaults";
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
  * Of the lab, to be chosen by hand and not counted among the environments. With its name and state: after a loss, without
- * a tailnet, behind exit nodes. With their own: legacy on a node.
+ * a tailnet, behind exit nodes. With their own: legacy on a node, existing machines.
  */
 const VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,
   "lab-legacy-on-server-1": labLegacyOnServer1,
   "lab-without-tailnet": labWithoutTailnet,
   "lab-with-egress": labWithEgress,
+  "lab-existing-machines": labExistingMachines,
 };
 
 export { DEFAULT_ENVIRONMENT };
@@ -101,10 +103,16 @@ export function checkLocalFile(name: string, content: unknown): Environment {
   return environment;
 }
 
+/** A deployed file that spreads the shipped production.ts must not change its layout when that example does. */
+function readFile(file: string): unknown {
+  const shipped = isShippedExample("production", production);
+  return readEnvironmentFile(file, shipped ? "environments/former-production.ts" : undefined);
+}
+
 function fromLocalFile(name: string): Environment {
   requireFreeName(name);
   const file = localFileOf(name);
-  const environment = checkLocalFile(name, readEnvironmentFile(resolve(file)));
+  const environment = checkLocalFile(name, readFile(resolve(file)));
   noteUse(holder(file, environment));
   selectors.set(name, name);
   files.set(name, file);
@@ -140,7 +148,7 @@ function registered(name: string): Environment {
 
 function fromFile(path: string): Environment {
   const file = resolve(path);
-  const input = readEnvironmentFile(file);
+  const input = readFile(file);
   const inCheckout = IN_CHECKOUT && !relative(SOURCES, file).startsWith("..");
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
   if (same && !existsSync(localFileOf(same))) return registered(same);

@@ -4,7 +4,7 @@ import { staging } from "./example";
 import type { EnvironmentFile } from "./schema";
 
 /** Of the values in production.ts. Change it only together with the shipped example. */
-const PRODUCTION_DIGEST = "b0946e1c32c2a6cded8ca1143bcd4daeb28a1093910bf52bf5eb147240342bab";
+const PRODUCTION_DIGEST = "9984b699008b1dd989d7f70b4a9c8c894a586547da9e2d7b731e27aa38b935bf";
 
 /** Comments and formatting do not count. */
 export function digestOf(file: EnvironmentFile): string {

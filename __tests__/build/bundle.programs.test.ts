@@ -56,12 +56,15 @@ const app = () => readFileSync(join(copy, "cdktf.out", "stacks", "app", "cdk.tf.
 const bundle = join(copy, "dist", "bundle", "main.cjs");
 const record = join(copy, "dist", "bundle", "main.json");
 
+const withCpu = (source: string, mhz: number): string =>
+  source.replace("metrics: {},", `metrics: {}, resources: { api: { cpuMhz: ${mhz} } },`);
+
 test("an edit of a source is in the next output, and taking it back is too", () => {
   expect(synth()).toMatchObject({ status: 0, stderr: "" });
   const before = app();
   const file = join(copy, "environments", "production.ts");
   const source = readFileSync(file, "utf8");
-  writeFileSync(file, source.replace('api: { cpuMhz: 1000, memory: "1GiB"', 'api: { cpuMhz: 1234, memory: "1GiB"'));
+  writeFileSync(file, withCpu(source, 1234));
   expect(synth().status).toBe(0);
   expect(app()).toContain('\\"CPU\\":1234');
   writeFileSync(file, source);
@@ -113,10 +116,12 @@ test("a file that was written without a change is looked into once, and nothing 
 });
 
 test("planted: an edit of the same size whose time of change is set back is seen all the same", () => {
-  synth();
   const file = join(copy, "environments", "production.ts");
-  const [source, { atime, mtime }] = [readFileSync(file, "utf8"), statSync(file)];
-  writeFileSync(file, source.replace('api: { cpuMhz: 1000, memory: "1GiB"', 'api: { cpuMhz: 4321, memory: "1GiB"'));
+  const source = readFileSync(file, "utf8");
+  writeFileSync(file, withCpu(source, 1234));
+  synth();
+  const { atime, mtime } = statSync(file);
+  writeFileSync(file, withCpu(source, 4321));
   utimesSync(file, atime, mtime);
   expect(synth().status).toBe(0);
   expect(app()).toContain('\\"CPU\\":4321');
@@ -151,7 +156,7 @@ test("a wrong environment prints its errors, exits 1 and synthesizes nothing", (
     file,
     source
       .replace('tailnetAddress: "100.64.0.11"', 'tailnetAddress: "10.0.0.11"')
-      .replace("aclsEnabled: true", "aclsEnabled: false"),
+      .replace("consul: { servers:", "consul: { aclsEnabled: false, servers:"),
   );
   const result = synth();
   writeFileSync(file, source);
