@@ -1,0 +1,125 @@
+/** Turns the agents that were found on the nodes into the environment's `consul` and `nomad` sections. */
+import { CLUSTER_PORTS } from "../../../contracts/services";
+import type { EnvironmentFile } from "../../../environments/schema";
+import { inTailnet, label } from "../../../environments/schema/fields";
+import { UserError } from "../../command/errors";
+import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agents";
+import { matchDevices, type Device, type Tailnet } from "./tailnet";
+
+export interface FoundNode extends NodeFacts {
+  readonly device: Device;
+}
+
+/** Consul's node name, since the worker's lease is a session on that node; otherwise the name in the tailnet. */
+export function nodeName({ consul, device }: FoundNode): string {
+  return label("").safeParse(consul?.Config.NodeName).data ?? device.name;
+}
+
+/** @throws UserError when the nodes disagree: an environment has one value for all */
+export function commonValue<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
+  if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
+  throw new UserError(
+    `The machines differ in ${what}: ${values.map(([node, value]) => `${node} has ${value}`).join(", ")}. An environment has one for all.\n` +
+      "Fix: make them agree, or choose other machines",
+  );
+}
+
+/** The servers' tailnet addresses; undefined when there is no agent, or a server is known by another address only. */
+export function findConsulServers(nodes: readonly FoundNode[]): string[] | undefined {
+  const peers = [...new Set(nodes.flatMap(({ consul }) => consul?.peers ?? []))];
+  const servers = peers.map((peer) => nodes.find(({ consul }) => consul?.Member.Addr === peer)?.device.address ?? peer);
+  return servers.length > 0 && servers.every(inTailnet) ? servers.sort() : undefined;
+}
+
+/** @param agents every agent that was read, those on the nodes included */
+export function consulSection(
+  nodes: readonly FoundNode[],
+  servers: readonly string[],
+  agents: readonly ConsulAgent[],
+): NonNullable<EnvironmentFile["consul"]> {
+  const common = (what: string, read: (agent: ConsulAgent) => string): string =>
+    commonValue(
+      `Consul's ${what}`,
+      agents.map((agent) => [agent.Config.NodeName, read(agent)]),
+    );
+  const datacenter = common("datacenter", ({ Config }) => Config.Datacenter);
+  const domain = common("domain", ({ DebugConfig }) => DebugConfig.DNSDomain.replace(/\.$/, ""));
+  common("servers", ({ peers }) => peers.toSorted().join(" "));
+  const existingAgents = nodes.filter(({ consul, device }) => consul && !servers.includes(device.address));
+  // Agents on the nodes must serve plain HTTP anyway. TLS matters for an agent that foundation installs, and for other servers.
+  const selfContained = nodes.every(({ consul }) => consul) && nodes.some(({ consul }) => consul?.Config.Server);
+  const server = agents.find(({ Config }) => Config.Server)?.DebugConfig;
+  const tls = !selfContained && server !== undefined && server.HTTPSPort > 0;
+  return {
+    address: tls ? `https://${servers[0]}:${server.HTTPSPort}` : undefined,
+    servers: [...servers],
+    existingAgents: existingAgents.length > 0 ? existingAgents.map(nodeName) : undefined,
+    datacenter,
+    domain,
+    autoEncrypt: (tls && server.AutoEncryptAllowTLS) || undefined,
+  };
+}
+
+/** What the operator must change in Consul. Doctor prints the settings. */
+export function consulNotes(nodes: readonly FoundNode[], agents: readonly ConsulAgent[]): string[] {
+  const open = agents.filter(
+    ({ DebugConfig }) => !DebugConfig.ACLsEnabled || DebugConfig.ACLResolverSettings.ACLDefaultPolicy !== "deny",
+  );
+  return [
+    ...(open.length > 0
+      ? [`Consul needs ACLs with default deny on ${open.map(({ Config }) => Config.NodeName).join(", ")}.`]
+      : []),
+    ...nodes.flatMap((node) => {
+      const [own, found] = [nodeName(node), node.consul?.Config.NodeName];
+      if (found === undefined)
+        return [
+          `${own} has no Consul agent. Foundation installs one, which joins on port ${CLUSTER_PORTS.consulSerfLan} with the key in consul.gossipKeyFile.`,
+        ];
+      return found === own
+        ? []
+        : [`Consul's node name "${found}" is no DNS label; its node_name must become "${own}".`];
+    }),
+  ];
+}
+
+type NomadNode = FoundNode & { readonly nomad: NomadAgent };
+
+export function withNomad(nodes: readonly FoundNode[]): NomadNode[] {
+  return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
+}
+
+export interface FoundNomad {
+  readonly region: string;
+  readonly datacenter: string;
+  readonly dataDir: string;
+  /** The other clients, by tailnet address. */
+  readonly clients: readonly string[];
+  /** Names of other clients that are not in the tailnet. */
+  readonly unmatched: readonly string[];
+}
+
+/** @returns undefined when no node runs Nomad */
+export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundNomad | undefined {
+  const found = withNomad(nodes);
+  if (found.length === 0) return undefined;
+  const common = (what: string, key: "Region" | "DataDir"): string =>
+    commonValue(
+      `Nomad's ${what}`,
+      found.map(({ device, nomad }) => [device.name, nomad[key]]),
+    );
+  const others = found[0].nomad.clients
+    .filter(({ Name }) => !found.some(({ nomad, device }) => Name === (nomad.NodeName || device.hostName)))
+    .map(({ Name, Address }) => {
+      const devices = matchDevices(tailnet, Name.replace(/\.local$/, ""));
+      return { Name, address: inTailnet(Address) ? Address : devices.length === 1 ? devices[0].address : undefined };
+    })
+    .filter(({ address }) => !nodes.some(({ device }) => device.address === address));
+  return {
+    region: common("region", "Region"),
+    // The first is an app node's where there is one; the witness runs no jobs.
+    datacenter: found[0].nomad.Datacenter,
+    dataDir: common("data directory", "DataDir"),
+    clients: [...new Set(others.flatMap(({ address }) => address ?? []))].sort(),
+    unmatched: others.filter(({ address }) => !address).map(({ Name }) => Name),
+  };
+}

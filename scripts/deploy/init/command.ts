@@ -1,0 +1,145 @@
+/** `gvfx init`: writes the environment file. It changes no machine and overwrites no file. */
+import { lstatSync, writeFileSync } from "node:fs";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { documentationValues, leadsNowhere } from "../../../environments/documentation";
+import { checkLocalFile, localFileOf, requireFreeName } from "../../../environments/load";
+import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
+import { EnvironmentError } from "../../../environments/parse";
+import { IN_CHECKOUT, mustBeRoot } from "../../../environments/place";
+import type { Environment, EnvironmentFile } from "../../../environments/schema";
+import { label } from "../../../environments/schema/fields";
+import { runAction } from "../../command/action";
+import { UserError } from "../../command/errors";
+import { resolveIo, type CommandIo, type ResolvedIo } from "../../command/io";
+import { promptLine } from "../../command/terminal";
+import { readCredentials, withoutCredentials } from "../../systems/credentials";
+import { runScript } from "../../systems/ssh";
+import { discover, type Sources } from "./discover";
+import { sshKeyscan } from "./host-keys";
+import { applyOverrides, parseOverride, type Override } from "./overrides";
+import { Interview, QUESTIONS, type Answers, type Prompt } from "./questions";
+import { download } from "./releases";
+import { renderSource } from "./source";
+import { formatSummary } from "./summary";
+import { tailscaleCli } from "./tailnet";
+
+/** Searching a home folder for the checkout takes longest. */
+const SCRIPT_TIMEOUT_MS = 90_000;
+
+export interface InitDependencies extends CommandIo, Partial<Sources> {
+  /** @default the terminal, if there is one */
+  readonly prompt?: Prompt;
+}
+
+interface InitOptions extends Answers {
+  readonly name: string;
+  readonly acceptHostKeys?: boolean;
+  readonly releases?: string;
+  readonly set?: readonly Override[];
+}
+
+export function initCommand(dependencies: InitDependencies = {}): Command {
+  const command = new Command("init")
+    .description("write the environment file for your machines; changes none of them")
+    .option("--name <name>", "the environment's name; the file is gvfx.<name>.ts", parseName, DEFAULT_ENVIRONMENT);
+  for (const [flag, subject] of Object.values(QUESTIONS)) command.option(flag, subject);
+  return command
+    .addOption(new Option("--accept-host-keys", "trust the host keys without verifying them").conflicts("hostKeys"))
+    .option("--releases <url>", "a mirror of releases.hashicorp.com, for checksums and archives", parseMirror)
+    .option("--set <path=value>", "any other field, as JSON or text; null removes it; repeatable", parseOverride)
+    .addHelpText(
+      "after",
+      `
+A machine is [user@]name[:port], by its tailnet name or address. At a terminal, missing answers are prompted for.
+Needs Tailscale, and an SSH key for the machines. CONSUL_HTTP_TOKEN and NOMAD_TOKEN are used where ACLs are enabled.`,
+    )
+    .action((options: InitOptions) =>
+      runAction(
+        command,
+        () => resolveIo(dependencies, false),
+        (io) => init(options, io, dependencies),
+        {},
+      ),
+    );
+}
+
+async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDependencies): Promise<void> {
+  const { name, set: overrides = [] } = options;
+  const { variables } = io;
+  const path = localFileOf(name);
+  mustBeRoot();
+  if (lstatSync(path, { throwIfNoEntry: false }))
+    throw new UserError(
+      `${path} exists, and init overwrites no file.\nFix: edit it, move it away, or choose another --name`,
+    );
+  requireFreeName(name);
+
+  const interview = new Interview(options, dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined));
+  const notes: string[] = [];
+  try {
+    const found = await discover({
+      tailscale: tailscaleCli(withoutCredentials(variables)),
+      keyScan: sshKeyscan,
+      script: (target, script) =>
+        runScript(target, script, {
+          variables: withoutCredentials(variables),
+          signal: AbortSignal.timeout(SCRIPT_TIMEOUT_MS),
+        }),
+      download,
+      ...dependencies,
+      name,
+      interview,
+      overrides,
+      variables,
+      acceptHostKeys: options.acceptHostKeys === true,
+      releases: options.releases,
+      consulCa: readCredentials(variables, io.readFile).consulCa,
+      say: io.say,
+      note: (text) => void notes.push(text),
+    });
+    // An installed package's own lock file would be lost with node_modules.
+    const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
+    const file = applyOverrides({ ...found, images }, overrides);
+    const environment = validate(name, file);
+    const source = renderSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
+    writeFileSync(path, source, { flag: "wx" });
+    io.write(formatSummary(path, environment, notes, variables));
+  } catch (error) {
+    const flags = interview.typedFlags();
+    if (flags) io.logError(`To repeat without these questions, add: ${flags}\n`);
+    throw error;
+  }
+}
+
+/** Applies the checks that every later command applies. */
+function validate(name: string, file: EnvironmentFile): Environment {
+  const refuse = (lines: readonly string[]): never => {
+    throw new UserError(
+      `The environment is not valid, so nothing was written:\n${lines.map((line) => `  ${line}`).join("\n")}\n` +
+        "Fix: correct the answer, or give the field with --set <path>=<value>",
+      { problems: lines },
+    );
+  };
+  try {
+    const environment = checkLocalFile(name, file);
+    const left = documentationValues(environment);
+    if (leadsNowhere(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
+    return environment;
+  } catch (error) {
+    if (!(error instanceof EnvironmentError)) throw error;
+    return refuse(error.findings.map(({ path, message }) => `${path}: ${message}`));
+  }
+}
+
+function parseName(text: string): string {
+  const { error } = label("").safeParse(text);
+  if (error) throw new InvalidArgumentError(`${error.issues[0].message}.`);
+  return text;
+}
+
+function parseMirror(text: string): string {
+  // The URL is written into the file, which is committed.
+  if (!/^https?:\/\/[^@?#]+$/.test(text) || !URL.canParse(text))
+    throw new InvalidArgumentError("must be an http or https URL without credentials or a query.");
+  return text.replace(/\/+$/, "");
+}

@@ -1,0 +1,267 @@
+/** Builds an environment file from the operator's answers and from what the machines report. It only reads. */
+import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
+import type { EnvironmentFile } from "../../../environments/schema";
+import {
+  appImages,
+  DEFAULT_VERSIONS,
+  REGISTRY_CREDENTIALS_FILE,
+  releaseUrl,
+} from "../../../environments/schema/defaults";
+import { UserError } from "../../command/errors";
+import type { Variables } from "../../command/io";
+import { parseList } from "../../command/options";
+import { SshFailure, type SshTarget } from "../../systems/ssh";
+import {
+  commonValue,
+  consulNotes,
+  consulSection,
+  findConsulServers,
+  findNomad,
+  nodeName,
+  withNomad,
+  type FoundNode,
+} from "./clusters";
+import { confirmHostKeys, formatHostKeys, readHostKey, type KeyScan } from "./host-keys";
+import { checkoutScript, FIND_CHECKOUTS, parseCheckout, parseCheckouts, type Checkout } from "./legacy-facts";
+import { chooseMachines } from "./machines";
+import {
+  consulServersScript,
+  nodeScript,
+  parseConsulServer,
+  parseNodeFacts,
+  type ConsulAgent,
+} from "../../systems/node-agents";
+import { findOverride, type Override } from "./overrides";
+import type { Interview } from "./questions";
+import { readChecksum, sortVersions, type Download } from "./releases";
+import { findDevice, formatDevices, readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
+
+/** Everything outside this process that discovery reads. */
+export interface Sources {
+  readonly tailscale: TailscaleCli;
+  readonly keyScan: KeyScan;
+  readonly script: (target: SshTarget, script: string) => Promise<string[]>;
+  readonly download: Download;
+}
+
+export interface Discovery extends Sources {
+  readonly name: string;
+  readonly interview: Interview;
+  readonly overrides: readonly Override[];
+  readonly acceptHostKeys: boolean;
+  /** Base URL of a mirror of the release site. */
+  readonly releases: string | undefined;
+  readonly variables: Variables;
+  /** PEM of the CA of Consul's certificates. */
+  readonly consulCa: string | undefined;
+  /** Shows progress. */
+  readonly say: (text: string) => void;
+  /** Records something that the operator has to know or do. */
+  readonly note: (text: string) => void;
+}
+
+/** The migration plan's tag names. Only one environment in a tailnet can have them. */
+const PLAN_TAGS = { server: "tag:nomad-server", client: "tag:nomad-client", app: "tag:gvfx-app", db: "tag:gvfx-db" };
+
+export async function discover(context: Discovery): Promise<EnvironmentFile> {
+  const { name, interview, variables, say } = context;
+  interview.requireAnswerable(["nodes", "witness", "legacy", "registry"]);
+  const tailnet = await readTailnet(context.tailscale);
+  if (!interview.flags.nodes)
+    say(`Machines in your tailnet; name one as [user@]name[:port]:\n${formatDevices(tailnet.devices)}`);
+  const machines = await chooseMachines(tailnet, interview, context.overrides, variables.USER);
+  const registry = (await interview.ask("registry")).replace(/^https?:\/\/|\/+$/g, "");
+  const operator = interview.flags.operator ?? tailnet.login ?? (await interview.ask("operator"));
+
+  const targets = await Promise.all(machines.map(({ ssh }) => readHostKey(context.keyScan, ssh)));
+  say(formatHostKeys(targets));
+  if (!context.acceptHostKeys) await confirmHostKeys(targets, interview);
+
+  const nodes = await Promise.all(
+    machines.slice(0, 3).map(async ({ device }, i): Promise<FoundNode> => {
+      const lines = await logIn(context, targets[i], nodeScript(device.address, registry.split("/")[0], variables));
+      return { device, ...parseNodeFacts(device.name, lines) };
+    }),
+  );
+  const consul = await discoverConsul(context, tailnet, nodes, targets[0]);
+  const nomad = await discoverNomad(context, tailnet, nodes);
+  const checkout = await discoverCheckout(context, targets[3]);
+  const versions = await discoverVersions(context, nodes, consul.agents);
+
+  const ssh = (i: number): { user: string; port?: number; hostKey: string } => {
+    const { user, port, hostKey } = targets[i];
+    return { user, port: port === 22 ? undefined : port, hostKey };
+  };
+  const [first, second, witness] = nodes.map((node, i) => ({
+    name: nodeName(node),
+    tailnetName: node.device.tailnetName,
+    tailnetAddress: node.device.address,
+    ssh: ssh(i),
+  }));
+  const legacy = machines[3].device;
+  const legacyNode = [first, second].find(({ tailnetAddress }) => tailnetAddress === legacy.address)?.name;
+  return {
+    name,
+    versions,
+    nodes: [first, second],
+    witness,
+    tailnet: {
+      controlServer: tailnet.controlServer,
+      operators: [operator],
+      tags: name === DEFAULT_ENVIRONMENT ? PLAN_TAGS : undefined,
+      legacyIdentity: legacy.tagged || legacyNode ? undefined : "user",
+    },
+    consul: consul.section,
+    lease:
+      consul.section.address && context.consulCa
+        ? { fallback: { authority: { pem: `${context.consulCa.replaceAll("\r", "").trim()}\n` } } }
+        : undefined,
+    nomad,
+    images: imagesSection(context, registry, nodes),
+    metrics: {},
+    legacy: { host: { node: legacyNode, tailnetAddress: legacy.address, ssh: ssh(3) }, checkout: checkout?.folder },
+    dataMove: checkout?.dataMove.app || checkout?.dataMove.timescale ? checkout.dataMove : undefined,
+  };
+}
+
+async function logIn({ script }: Discovery, target: SshTarget, text: string): Promise<string[]> {
+  try {
+    return await script(target, text);
+  } catch (error) {
+    if (!(error instanceof SshFailure)) throw error;
+    const { name, user, host, port } = target;
+    throw new UserError(
+      `SSH to ${name} failed: ${error.message}\n` +
+        `Fix: make \`ssh -p ${port} ${user}@${host}\` work without a password (ssh-add), or name another user: <user>@${name}`,
+      { cause: error },
+    );
+  }
+}
+
+async function discoverConsul(
+  context: Discovery,
+  tailnet: Tailnet,
+  nodes: readonly FoundNode[],
+  from: SshTarget,
+): Promise<{ section: NonNullable<EnvironmentFile["consul"]>; agents: ConsulAgent[] }> {
+  const { interview, say } = context;
+  let servers = interview.flags.consulServers ? undefined : findConsulServers(nodes);
+  if (!servers) {
+    if (!interview.flags.consulServers) say("No Consul agent on the machines names its servers by tailnet address.");
+    servers = parseList(await interview.ask("consulServers")).map((word) => findDevice(tailnet, word).address);
+  }
+  const agents = nodes.flatMap(({ consul }) => consul ?? []);
+  if (!agents.some(({ Config }) => Config.Server)) {
+    const server = parseConsulServer(
+      from.name,
+      await logIn(context, from, consulServersScript(servers, context.variables)),
+    );
+    if (!server)
+      throw new UserError(
+        `No Consul server answers ${from.name} at ${servers.join(", ")} on port 8500 or 8501. The worker's lease needs them.\n` +
+          "Fix: start Consul with its API on the tailnet address, or correct --consul-servers",
+      );
+    agents.push(server);
+  }
+  const section = consulSection(nodes, servers, agents);
+  say(`Consul: datacenter ${section.datacenter}, servers ${servers.join(", ")}`);
+  if (section.address && !context.consulCa && !findOverride(context.overrides, ["consul", "address"]))
+    throw new UserError(
+      "Consul's servers use TLS, and the worker needs their CA to verify them.\nFix: export CONSUL_CACERT=<PEM file of that CA>",
+    );
+  for (const text of consulNotes(nodes, agents)) context.note(text);
+  return { section, agents };
+}
+
+async function discoverNomad(
+  { interview, say, note }: Discovery,
+  tailnet: Tailnet,
+  nodes: readonly FoundNode[],
+): Promise<EnvironmentFile["nomad"]> {
+  const found = findNomad(nodes, tailnet);
+  if (!found) {
+    say("Nomad: none runs; foundation installs it");
+    return undefined;
+  }
+  const { region, datacenter, dataDir, clients, unmatched } = found;
+  const where = withNomad(nodes).map(({ device }) => device.name);
+  say(
+    `Nomad: runs on ${where.join(", ")}; region ${region}, datacenter ${datacenter}; other clients: ${[...clients, ...unmatched].join(", ") || "none"}`,
+  );
+  const question = "Adopt it? The deploy replaces these agents' configuration and restarts them, after showing a plan.";
+  if (!interview.flags.adoptNomad && !(await interview.confirm(question, { adoptNomad: true })))
+    throw new UserError(
+      "Nomad already runs on the machines, and the platform takes it over only with your consent. Nothing was written.\n" +
+        "Fix: add --adopt-nomad, or choose machines without Nomad",
+    );
+  if (unmatched.length > 0)
+    note(`No tailnet address is known for the Nomad clients ${unmatched.join(", ")}: add them to nomad.adopt.clients.`);
+  return { region, datacenter, dataDir, adopt: { clients: [...clients] } };
+}
+
+/** The first deploy does not need the checkout, so not finding it is only noted. */
+async function discoverCheckout(context: Discovery, target: SshTarget): Promise<Checkout | undefined> {
+  const { interview, note, say } = context;
+  let folder = interview.flags.legacyCheckout;
+  if (folder === undefined) {
+    const found = parseCheckouts(await logIn(context, target, FIND_CHECKOUTS));
+    if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
+    folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
+  }
+  if (folder === undefined) {
+    note("Before the data move, set legacy.checkout and dataMove.app.");
+    return undefined;
+  }
+  const checkout = parseCheckout(await logIn(context, target, checkoutScript(folder.replace(/^~\//, ""))));
+  if (!checkout)
+    throw new UserError(`${folder} on ${target.name} is no checkout of the app.\nFix: correct --legacy-checkout`);
+  say(`Legacy: ${checkout.folder} on ${target.name}`);
+  if (!checkout.dataMove.app && !context.overrides.some(({ path }) => path[0] === "dataMove" && path[1] === "app"))
+    note("The legacy checkout has no git origin. Before the data move, set dataMove.app.");
+  return checkout;
+}
+
+async function discoverVersions(
+  { download, overrides, releases, note }: Discovery,
+  nodes: readonly FoundNode[],
+  consulAgents: readonly ConsulAgent[],
+): Promise<EnvironmentFile["versions"]> {
+  const architecture = commonValue(
+    "their architecture",
+    nodes.map((node) => [node.device.name, node.architecture]),
+  );
+  const program = async (id: string, found: string): Promise<{ version: string; url?: string; sha256: string }> => {
+    const set = (field: string): string | undefined => findOverride(overrides, ["versions", id, field]);
+    const version = set("version") ?? found;
+    const url = set("url") ?? releaseUrl(id, version, architecture, releases);
+    if (!URL.canParse(url)) throw new UserError(`"${url}" is no URL.\nFix: correct --set versions.${id}.url`);
+    const sha256 = set("sha256") ?? (await readChecksum(download, id, version, url));
+    return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
+  };
+  const running = sortVersions(withNomad(nodes).map(({ nomad }) => nomad.Version.Version));
+  const [nomad, consul] = await Promise.all([
+    // Nomad cannot be downgraded, and a Consul client must not be newer than its servers.
+    program("nomad", sortVersions([...running, DEFAULT_VERSIONS.nomad]).at(-1)!),
+    program("consul", sortVersions(consulAgents.map(({ Config }) => Config.Version))[0]),
+  ]);
+  if (running.some((version) => version !== nomad.version))
+    note(`The deploy changes Nomad from ${running[0]} to ${nomad.version} (versions.nomad).`);
+  return { nomad, consul };
+}
+
+function imagesSection(
+  { note, overrides }: Discovery,
+  registry: string,
+  nodes: readonly FoundNode[],
+): EnvironmentFile["images"] {
+  const [host] = registry.split("/");
+  const path = nodes[0].registryCredentials ?? nodes[1].registryCredentials;
+  if (!path && !overrides.some((override) => override.path.join(".").startsWith("images.registry")))
+    note(
+      `The nodes have no login for ${host}, so they pull anonymously. For private images, put a Docker config file at ${REGISTRY_CREDENTIALS_FILE} on both and remove images.registry.credentials.`,
+    );
+  return {
+    registry: { host, credentials: path ? { delivery: "node-file", path } : { delivery: "none" } },
+    ...(registry === host ? {} : appImages(registry)),
+  };
+}

@@ -1,0 +1,64 @@
+/** Finds the app's checkout on the legacy host, and what the data move needs from it. No password leaves that host. */
+import type { EnvironmentFile } from "../../../environments/schema";
+import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
+import { inCheckout } from "../../systems/legacy/shell";
+
+const MARKER = "scripts/daemonize-backend.sh";
+
+/** Prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
+export const FIND_CHECKOUTS = inCheckout(
+  ".",
+  String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${MARKER}' -print 2>/dev/null |
+while IFS= read -r file; do
+  folder=$(cd "$(dirname "$file")/.." && pwd)
+  if kill -0 "$(cat "$folder/${LEGACY_PID_FILES.worker}" 2>/dev/null)" 2>/dev/null; then echo "running $folder"; else echo "idle $folder"; fi
+done`,
+);
+
+/** The checkouts whose worker runs; without any, all of them. */
+export function parseCheckouts(lines: readonly string[]): string[] {
+  const running = valuesOf(lines, "running");
+  return running.length > 0 ? running : valuesOf(lines, "idle");
+}
+
+export function checkoutScript(folder: string): string {
+  return inCheckout(
+    folder,
+    String.raw`echo "folder $(pwd)"
+[ ! -f ${MARKER} ] || echo "app yes"
+if [ -e .git ]; then
+  echo "revision $(git rev-parse HEAD 2>/dev/null)"
+  echo "repository $(git remote get-url origin 2>/dev/null | sed -E 's#^(https?://)[^/]*@#\1#')"
+fi
+setting() { sed -nE "s/^(export +)?$1=//p" backend/.env 2>/dev/null | tail -n 1 | tr -d "\"'\r" | sed 's/ .*//'; }
+echo "database $(setting TIMESCALE_URL | sed -E 's#^[a-z]+://##; s#^.*@##; s#\?.*##')"
+echo "schema $(setting TIMESCALE_SCHEMA)"`,
+  );
+}
+
+export interface Checkout {
+  readonly folder: string;
+  readonly dataMove: NonNullable<EnvironmentFile["dataMove"]>;
+}
+
+/** @returns undefined when the folder is no checkout of the app */
+export function parseCheckout(lines: readonly string[]): Checkout | undefined {
+  const value = (key: string): string | undefined => valuesOf(lines, key)[0] || undefined;
+  const [folder, repository, revision, schema] = ["folder", "repository", "revision", "schema"].map(value);
+  if (!folder || !value("app")) return undefined;
+  const [, host, port = "5432", database] = /^([\w.-]+)(?::(\d+))?\/([\w-]+)$/.exec(value("database") ?? "") ?? [];
+  return {
+    folder,
+    dataMove: {
+      app:
+        repository && revision && /^[0-9a-f]{40}$/.test(revision)
+          ? { from: "repository", repository, revision }
+          : undefined,
+      timescale: host ? { host, port: Number(port), database, schema } : undefined,
+    },
+  };
+}
+
+function valuesOf(lines: readonly string[], key: string): string[] {
+  return lines.filter((line) => line.startsWith(`${key} `)).map((line) => line.slice(key.length + 1));
+}

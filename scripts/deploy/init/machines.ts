@@ -1,0 +1,56 @@
+/** Which of the tailnet's devices are the nodes, the witness and the legacy host, and how SSH reaches them. */
+import { port } from "../../../contracts/units";
+import type { Path } from "../../../environments/schema/paths";
+import { UserError } from "../../command/errors";
+import { parseList } from "../../command/options";
+import type { SshAddress } from "./host-keys";
+import { findOverride, type Override } from "./overrides";
+import type { Interview } from "./questions";
+import { findDevice, type Device, type Tailnet } from "./tailnet";
+
+export interface Machine {
+  readonly device: Device;
+  readonly ssh: SshAddress;
+}
+
+/** Where each machine stands in the environment. */
+const PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
+
+/**
+ * @param localUser logs in to the legacy host when that is this machine
+ * @returns the two app nodes, the witness and the legacy host
+ */
+export async function chooseMachines(
+  tailnet: Tailnet,
+  interview: Interview,
+  overrides: readonly Override[],
+  localUser: string | undefined,
+): Promise<Machine[]> {
+  const parse = (text: string): { device: Device; user?: string; port?: string } => {
+    const [, user, name, number] = /^(?:([^@\s]+)@)?([^@:]+)(?::(\d+))?$/.exec(text) ?? [];
+    if (!name)
+      throw new UserError(`"${text}" is no machine.\nFix: write [user@]name[:port], with its tailnet name or address`);
+    return { device: findDevice(tailnet, name), user, port: number };
+  };
+  const chosen = parseList(await interview.ask("nodes")).map(parse);
+  if (chosen.length !== 2)
+    throw new UserError(`The platform has two app nodes, not ${chosen.length}.\nFix: --nodes <first>,<second>`);
+  chosen.push(parse(await interview.ask("witness")));
+  if (new Set(chosen.map(({ device }) => device)).size < 3)
+    throw new UserError("The nodes and the witness are Nomad's three voters.\nFix: name three different machines");
+  const legacy = parse(await interview.ask("legacy"));
+  if (legacy.device === chosen[2].device)
+    throw new UserError(
+      "The witness cannot be the legacy host.\nFix: make that machine an app node, or choose another witness",
+    );
+  chosen.push({ ...legacy, user: legacy.user ?? (legacy.device.self ? localUser : undefined) });
+  const sshUser = chosen.every(({ user }) => user) ? "" : await interview.ask("sshUser");
+  return chosen.map(({ device, ...given }, i) => {
+    const set = (field: string): string | undefined => findOverride(overrides, [...PATHS[i], "ssh", field]);
+    const number = Number(set("port") ?? given.port ?? 22);
+    if (!(Number.isInteger(number) && number >= 1 && number <= 65_535))
+      throw new UserError(`The SSH port of ${device.name} is not valid.\nFix: give a number from 1 to 65535`);
+    const [user, host] = [set("user") ?? given.user ?? sshUser, set("host") ?? device.address];
+    return { device, ssh: { name: device.name, user, host, port: port(number) } };
+  });
+}

@@ -1,0 +1,74 @@
+/** `--set path=value`: any field of the environment file, applied before validation. */
+import { InvalidArgumentError } from "commander";
+import type { EnvironmentFile } from "../../../environments/schema";
+import { formatPath, isGroup, valueAt, type Path } from "../../../environments/schema/paths";
+import { withDefaults } from "../../../environments/with-defaults";
+import { UserError } from "../../command/errors";
+import { parseJson } from "../../command/json";
+
+export interface Override {
+  readonly path: readonly (string | number)[];
+  /** Undefined removes the field. */
+  readonly value: unknown;
+}
+
+/** Groups that lose default values once the file writes them (environments/with-defaults.ts). */
+const REPLACED_GROUP = /^(tuning\.\w+|resources\.\w+|legacy\.commands)$/;
+
+/** Commander's reader of a repeated option. */
+export function parseOverride(text: string, earlier: readonly Override[] = []): Override[] {
+  const [, field, written] = /^([A-Za-z]\w*(?:\.[A-Za-z\d]\w*|\[\d+\])*)=(.*)$/s.exec(text) ?? [];
+  if (!field)
+    throw new InvalidArgumentError("must be path=value, for example replicas.api=1 or nodes[0].ssh.port=2222.");
+  const path = field.match(/\w+/g)!.map((part) => (/^\d+$/.test(part) ? Number(part) : part));
+  if (path.some((part) => part in Object.prototype)) throw new InvalidArgumentError(`${field} is not a field.`);
+  const json = parseJson(written);
+  if (json === undefined && /^[[{]/.test(written))
+    throw new InvalidArgumentError(`the value is not valid JSON; quote it for the shell: --set '${field}=["a","b"]'.`);
+  // The app's settings are always text, and so is a checksum that happens to read as a number.
+  const isText = (path[0] === "tuning" && path.length === 3) || (typeof json === "number" && `${json}` !== written);
+  const value = json === undefined || (isText && typeof json !== "string") ? written : json;
+  return [...earlier, { path, value: json === null ? undefined : value }];
+}
+
+/** What the overrides say about a field, for discovery that depends on it. */
+export function findOverride(overrides: readonly Override[], path: Path): string | undefined {
+  const last = overrides.findLast((override) => override.path.every((part, i) => part === path[i]));
+  const value = last && valueAt(last.value, path.slice(last.path.length));
+  return typeof value === "string" || typeof value === "number" ? `${value}` : undefined;
+}
+
+/** @throws UserError when a path leads into a plain value, or past the end of a list */
+export function applyOverrides(file: EnvironmentFile, overrides: readonly Override[]): EnvironmentFile {
+  const result = structuredClone(file);
+  for (const { path, value } of overrides) {
+    const parent = path.slice(0, -1);
+    const before = valueAt(withDefaults(result), parent);
+    const group = openGroup(result, path);
+    if (REPLACED_GROUP.test(formatPath(parent)) && isGroup(before)) {
+      const after = valueAt(withDefaults(result), parent);
+      for (const key of Object.keys(before)) if (valueAt(after, [key]) === undefined) group[key] = before[key];
+    }
+    const key = path.at(-1)!;
+    if (value !== undefined) group[key] = structuredClone(value);
+    else if (Array.isArray(group)) group.splice(Number(key), 1);
+    else delete group[key];
+  }
+  return result;
+}
+
+type Container = Record<string | number, unknown>;
+
+/** The group or list that holds the last part of `path`, created where it is missing. */
+function openGroup(file: object, path: Override["path"]): Container {
+  let at: unknown = file;
+  for (const [i, part] of path.entries()) {
+    if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isGroup(at))
+      throw new UserError(
+        `--set ${formatPath(path)}: ${formatPath(path.slice(0, i))} has no place for "${part}".\n` +
+          "Fix: correct the path; docs/reference/environment.md lists the fields",
+      );
+    if (i < path.length - 1) at = (at as Container)[part] ??= typeof path[i + 1] === "number" ? [] : {};
+  }
+  return at as Container;
+}

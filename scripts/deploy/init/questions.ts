@@ -1,0 +1,83 @@
+/** Everything that `gvfx init` may ask. Each question has a flag, so the command also runs without a terminal. */
+import { quoted } from "../../../contracts/shell";
+import { UserError } from "../../command/errors";
+
+export const QUESTIONS = {
+  nodes: ["--nodes <a,b>", "the two machines that run the app; the first holds the data"],
+  witness: ["--witness <machine>", "the third machine, which only votes"],
+  legacy: ["--legacy <machine>", "the machine where the app runs today"],
+  sshUser: ["--ssh-user <user>", "the SSH user, root or with passwordless sudo"],
+  registry: ["--registry <host[/namespace]>", "the registry for the app's images, such as ghcr.io/you"],
+  operator: ["--operator <login>", "your login in the tailnet"],
+  hostKeys: ["--host-keys <fingerprints>", "the host key fingerprints that you have verified, separated by commas"],
+  consulServers: ["--consul-servers <machines>", "the Consul servers, separated by commas"],
+  adoptNomad: ["--adopt-nomad", "consent to adopt the Nomad cluster that runs on the machines"],
+  legacyCheckout: ["--legacy-checkout <folder>", "the app's checkout on the legacy host"],
+} as const;
+
+export type Question = keyof typeof QUESTIONS;
+export type Answers = { [K in Question]?: K extends "adoptNomad" ? boolean : string };
+type TextQuestion = Exclude<Question, "adoptNomad">;
+
+/** Returns a line typed at the terminal. */
+export type Prompt = (question: string) => Promise<string>;
+
+export class Interview {
+  /** Answers that were typed, not given by flags. */
+  private readonly typed: Answers = {};
+
+  /** @param prompt undefined without a terminal */
+  constructor(
+    readonly flags: Answers,
+    private readonly prompt: Prompt | undefined,
+  ) {}
+
+  get interactive(): boolean {
+    return this.prompt !== undefined;
+  }
+
+  /** @throws UserError that lists all of these questions that nobody can answer */
+  requireAnswerable(questions: readonly TextQuestion[]): void {
+    const open = questions.filter((question) => !this.flags[question]?.trim());
+    if (!this.prompt && open.length > 0) throw unanswered(open);
+  }
+
+  /** @throws UserError when there is no answer */
+  async ask(question: TextQuestion): Promise<string> {
+    const answer = await this.askOptional(question);
+    if (answer === undefined) throw unanswered([question]);
+    return answer;
+  }
+
+  async askOptional(question: TextQuestion): Promise<string | undefined> {
+    const given = this.flags[question]?.trim();
+    if (given) return given;
+    const [flag, subject] = QUESTIONS[question];
+    const answer = (await this.prompt?.(`Enter ${subject} (${flag.split(" ")[0]}): `))?.trim() || undefined;
+    this.typed[question] = answer;
+    return answer;
+  }
+
+  /** Only "y" or "yes" confirms. @param answer what a confirmation amounts to, as flags */
+  async confirm(text: string, answer: Answers): Promise<boolean> {
+    const confirmed = /^y(es)?$/i.test((await this.prompt?.(`${text} [y/N] `))?.trim() ?? "");
+    if (confirmed) Object.assign(this.typed, answer);
+    return confirmed;
+  }
+
+  /** The typed answers as flags, so that a failed run need not ask again. */
+  typedFlags(): string {
+    return Object.entries(this.typed)
+      .flatMap(([question, value]) => {
+        const flag = QUESTIONS[question as Question][0].split(" ")[0];
+        if (typeof value !== "string") return value ? [flag] : [];
+        return [flag, /^[\w@:,./+-]+$/.test(value) ? value : quoted(value)];
+      })
+      .join(" ");
+  }
+}
+
+function unanswered(questions: readonly Question[]): UserError {
+  const lines = questions.map((question) => `  ${QUESTIONS[question].join("  ")}`);
+  return new UserError(`Answers are missing, so nothing was written.\nFix: add\n${lines.join("\n")}`);
+}

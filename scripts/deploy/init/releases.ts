@@ -1,0 +1,46 @@
+/** Checksums of Nomad's and Consul's archives, from their publisher or a mirror. */
+import { UserError } from "../../command/errors";
+import { request, requireOk } from "../../systems/http";
+
+const MAX_REDIRECTS = 5;
+
+/** The text at a URL. */
+export type Download = (url: string) => Promise<string>;
+
+/** Follows redirects, since the request carries no credentials; never from https to http. */
+export const download: Download = async (first) => {
+  let url = first;
+  for (let redirects = 0; ; redirects++) {
+    const response = await request(url);
+    const { location } = response.headers;
+    const next = location && response.status >= 300 && response.status < 400 ? new URL(location, url).href : undefined;
+    if (!next || redirects === MAX_REDIRECTS || (url.startsWith("https:") && !next.startsWith("https:")))
+      return requireOk(response, "the server").text;
+    url = next;
+  }
+};
+
+/**
+ * Reads the SHA256SUMS beside an archive.
+ * @throws UserError when it does not list the archive
+ */
+export async function readChecksum(get: Download, program: string, version: string, archive: string): Promise<string> {
+  const url = new URL(`${program}_${version}_SHA256SUMS`, archive).href;
+  const file = new URL(archive).pathname.split("/").at(-1);
+  const refuse = (reason: string): never => {
+    throw new UserError(
+      `The checksum of ${file} is unknown: ${reason}. Nodes install no archive without one.\n` +
+        `Fix: name a mirror with --releases <url>, or add --set versions.${program}.sha256=<checksum>`,
+    );
+  };
+  const text = await get(url).catch((error: Error) => refuse(`${url} could not be read (${error.message})`));
+  const entries = text.split("\n").map((line) => /^([0-9a-f]{64}) [ *](.+)$/i.exec(line.trim()));
+  return entries.find((entry) => entry?.[2] === file)?.[1].toLowerCase() ?? refuse(`${url} does not list it`);
+}
+
+/** Oldest first, without suffixes such as "-dev" or "+ent". */
+export function sortVersions(versions: readonly string[]): string[] {
+  return versions
+    .map((version) => version.replace(/^v|[-+].*$/g, ""))
+    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+}

@@ -1,0 +1,55 @@
+/** An environment as TypeScript, in the layout that Prettier gives it. Prettier itself is not installed with the package. */
+import type { EnvironmentFile } from "../../../environments/schema";
+
+const WIDTH = 120;
+
+/** @param schemaModule where the file imports its type from */
+export function renderSource(file: EnvironmentFile, schemaModule: string): string {
+  return [
+    "/**",
+    " * Written by `gvfx init`. Edit it freely and commit it; it holds no secrets.",
+    " * Fields that are left out have defaults: docs/reference/environment.md.",
+    " */",
+    `import type { EnvironmentFile } from "${schemaModule}";`,
+    "",
+    `export default ${expanded(file, "")} satisfies EnvironmentFile;`,
+    "",
+  ].join("\n");
+}
+
+/** Each member with the text that precedes its value. */
+function membersOf(value: object): (readonly [label: string, value: unknown])[] {
+  if (Array.isArray(value)) return value.map((item) => ["", item]);
+  return Object.entries(value)
+    .filter(([, member]) => member !== undefined)
+    .map(([key, member]) => [`${/^[A-Za-z_]\w*$/.test(key) ? key : JSON.stringify(key)}: `, member]);
+}
+
+const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
+
+function inline(value: unknown): string {
+  if (typeof value === "string") return stringLiteral(value);
+  if (!isObject(value)) return JSON.stringify(value);
+  const members = membersOf(value).map(([label, member]) => label + inline(member));
+  return Array.isArray(value) ? `[${members.join(", ")}]` : members.length > 0 ? `{ ${members.join(", ")} }` : "{}";
+}
+
+function expanded(value: object, indent: string): string {
+  const inner = `${indent}  `;
+  const lines = membersOf(value).map(([label, member]) => {
+    const line = `${inner}${label}${inline(member)},`;
+    if (line.length <= WIDTH) return line;
+    if (isObject(member)) return `${inner}${label}${expanded(member, inner)},`;
+    // Prettier moves a long text to its own line, except after a short key.
+    return label.length > "name: ".length ? `${inner}${label.trimEnd()}\n${inner}  ${inline(member)},` : line;
+  });
+  const [open, close] = Array.isArray(value) ? "[]" : "{}";
+  return [open, ...lines, indent + close].join("\n");
+}
+
+/** In the quotes that need fewer escapes. */
+function stringLiteral(text: string): string {
+  const json = JSON.stringify(text);
+  if (text.split('"').length <= text.split("'").length) return json;
+  return `'${json.slice(1, -1).replace(/\\.|'/g, (found) => (found === '\\"' ? '"' : found === "'" ? "\\'" : found))}'`;
+}

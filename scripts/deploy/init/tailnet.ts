@@ -1,0 +1,139 @@
+/** The tailnet as this machine's Tailscale client sees it. Needs no API credentials. */
+import { execFile } from "node:child_process";
+import { z } from "zod";
+import { inTailnet } from "../../../environments/schema/fields";
+import { UserError } from "../../command/errors";
+import type { Variables } from "../../command/io";
+import { parseJson } from "../../command/json";
+
+/** The macOS app does not put its CLI on the PATH. */
+const PROGRAMS = ["tailscale", "/Applications/Tailscale.app/Contents/MacOS/Tailscale"];
+const TIMEOUT_MS = 15_000;
+
+export interface Device {
+  /** Full name, without the final dot. */
+  readonly tailnetName: string;
+  /** First label of that name. */
+  readonly name: string;
+  readonly hostName: string;
+  readonly address: string;
+  readonly os: string;
+  readonly online: boolean;
+  readonly tagged: boolean;
+  readonly self: boolean;
+}
+
+export interface Tailnet {
+  readonly devices: readonly Device[];
+  /** The owner of this machine, unless it is tagged. */
+  readonly login: string | undefined;
+  /** Undefined for Tailscale's own service. */
+  readonly controlServer: string | undefined;
+}
+
+/** The standard output of the Tailscale CLI. */
+export type TailscaleCli = (args: readonly string[]) => Promise<string>;
+
+const peerSchema = z.object({
+  HostName: z.string(),
+  DNSName: z.string(),
+  OS: z.string(),
+  UserID: z.number(),
+  TailscaleIPs: z.array(z.string()).nullish(),
+  Tags: z.array(z.string()).nullish(),
+  Online: z.boolean().optional(),
+});
+const statusSchema = z.object({
+  BackendState: z.string(),
+  Self: peerSchema.nullish(),
+  Peer: z.record(z.string(), peerSchema).nullish(),
+  User: z.record(z.string(), z.object({ ID: z.number(), LoginName: z.string() })).nullish(),
+});
+
+export function tailscaleCli(variables: Variables, programs: readonly string[] = PROGRAMS): TailscaleCli {
+  // Without TAILSCALE_BE_CLI the macOS app may open its window instead.
+  const env = { ...variables, TAILSCALE_BE_CLI: "1" };
+  const attempt = (program: string, args: readonly string[]): Promise<string | undefined> =>
+    new Promise((resolve, reject) => {
+      execFile(program, args, { env, timeout: TIMEOUT_MS, maxBuffer: 2 ** 26 }, (error, stdout, stderr) => {
+        if (!error || error.code === "ENOENT") return resolve(error ? undefined : stdout);
+        const reason = stderr.trim() || error.message;
+        reject(new Error(`tailscale ${args.join(" ")} failed: ${reason}\nFix: start Tailscale, and log in`));
+      });
+    });
+  return async (args) => {
+    for (const program of programs) {
+      const output = await attempt(program, args);
+      if (output !== undefined) return output;
+    }
+    throw new Error(
+      "Tailscale is not installed here, and the machines are reachable only through the tailnet.\n" +
+        "Fix: install Tailscale, and log in to their tailnet",
+    );
+  };
+}
+
+export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
+  const status = statusSchema.safeParse(parseJson(await cli(["status", "--json"]))).data;
+  if (!status) throw new Error("tailscale status --json printed an unknown format.\nFix: update Tailscale");
+  const { BackendState: state, Self: self } = status;
+  if (state !== "Running" || !self)
+    throw new UserError(`Tailscale is not connected (${state}), so no machine can be found.\nFix: tailscale up`);
+  const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): Device[] => {
+    const address = peer.TailscaleIPs?.find(inTailnet);
+    const tailnetName = peer.DNSName.replace(/\.$/, "") || peer.HostName;
+    if (!address) return [];
+    return [
+      {
+        tailnetName,
+        name: tailnetName.split(".")[0],
+        hostName: peer.HostName,
+        address,
+        os: peer.OS,
+        online: peer === self || peer.Online === true,
+        tagged: Boolean(peer.Tags?.length),
+        self: peer === self,
+      },
+    ];
+  });
+  const controlServer = await readControlServer(cli);
+  const owner = Object.values(status.User ?? {}).find(({ ID }) => ID === self.UserID)?.LoginName;
+  // A headscale policy writes a user without an email address as "name@".
+  const login = owner && controlServer && !owner.includes("@") ? `${owner}@` : owner;
+  return { devices, controlServer, login: self.Tags?.length ? undefined : login };
+}
+
+/** `debug prefs` is no stable interface: where it fails, `--set tailnet.controlServer` remains. */
+async function readControlServer(cli: TailscaleCli): Promise<string | undefined> {
+  const prefs = parseJson(await cli(["debug", "prefs"]).catch(() => ""));
+  const url = z.object({ ControlURL: z.url() }).safeParse(prefs).data?.ControlURL;
+  return url && !new URL(url).hostname.endsWith(".tailscale.com") ? url.replace(/\/+$/, "") : undefined;
+}
+
+/** Tailnet names are unique, so they come before host names. @param word a tailnet name, host name or address */
+export function matchDevices({ devices }: Tailnet, word: string): Device[] {
+  const wanted = word.toLowerCase().replace(/\.$/, "");
+  const exact = devices.filter(({ name, tailnetName, address }) => [name, tailnetName, address].includes(wanted));
+  return exact.length > 0 ? exact : devices.filter(({ hostName }) => hostName.toLowerCase() === wanted);
+}
+
+/** @throws UserError unless exactly one device matches */
+export function findDevice(tailnet: Tailnet, word: string): Device {
+  const found = matchDevices(tailnet, word);
+  if (found.length === 1) return found[0];
+  throw new UserError(
+    `${found.length === 0 ? "No" : "More than one"} device in the tailnet is called "${word}".\n` +
+      `Fix: use a name or an address from this list\n${formatDevices(found.length > 0 ? found : tailnet.devices)}`,
+  );
+}
+
+export function formatDevices(devices: readonly Device[]): string {
+  const width = Math.max(...devices.map(({ name }) => name.length));
+  return devices
+    .map(({ name, address, os, online, self }) => {
+      const remark = self ? ", this machine" : online ? "" : ", offline";
+      return `  ${name.padEnd(width)}  ${address.padEnd(15)}  ${os}${remark}`;
+    })
+    .sort()
+    .join("\n");
+}

@@ -1,0 +1,179 @@
+/** Reads a node's architecture and its Consul and Nomad agents over SSH. The script writes nothing. */
+import { z } from "zod";
+import { ROLLOUT_STATE } from "../../constructs/cluster/paths";
+import { CLUSTER_PORTS } from "../../contracts/services";
+import { quoted } from "../../contracts/shell";
+import { REGISTRY_CREDENTIALS_FILE } from "../../environments/schema/defaults";
+import { UserError } from "../command/errors";
+import type { Variables } from "../command/io";
+import { parseJson } from "../command/json";
+
+const consulSelfSchema = z.object({
+  Config: z.object({ NodeName: z.string(), Datacenter: z.string(), Server: z.boolean(), Version: z.string() }),
+  Member: z.object({ Addr: z.string() }),
+  DebugConfig: z.object({
+    DNSDomain: z.string(),
+    ACLsEnabled: z.boolean(),
+    ACLResolverSettings: z.object({ ACLDefaultPolicy: z.string() }),
+    HTTPSPort: z.number(),
+    AutoEncryptAllowTLS: z.boolean(),
+  }),
+});
+const nomadSelfSchema = z.object({
+  config: z.object({
+    Region: z.string(),
+    Datacenter: z.string(),
+    DataDir: z.string(),
+    NodeName: z.string(),
+    Version: z.object({ Version: z.string() }),
+  }),
+});
+const nomadClientsSchema = z.array(z.object({ Name: z.string(), Address: z.string() }));
+
+export type ConsulAgent = z.infer<typeof consulSelfSchema> & {
+  /** Addresses of the Raft peers. */
+  readonly peers: readonly string[];
+};
+export type NomadAgent = z.infer<typeof nomadSelfSchema>["config"] & {
+  readonly clients: z.infer<typeof nomadClientsSchema>;
+};
+
+export interface NodeFacts {
+  /** As release archives name it. */
+  readonly architecture: "amd64" | "arm64";
+  readonly consul: ConsulAgent | undefined;
+  readonly nomad: NomadAgent | undefined;
+  /** A Docker config file on the node with an entry for the registry. */
+  readonly registryCredentials: string | undefined;
+}
+
+const TOKENS = { consul: "CONSUL_HTTP_TOKEN", nomad: "NOMAD_TOKEN" } as const;
+const ARCHITECTURES: Readonly<Record<string, NodeFacts["architecture"]>> = { x86_64: "amd64", aarch64: "arm64" };
+
+/**
+ * `agent NAME HEADER TOKEN PATH URL...` prints /v1/agent/self and PATH of the first URL that answers, as `key status base64`.
+ * The token reaches curl on standard input, since every user can see arguments.
+ * Certificates are not verified, as their CA is not known yet: each URL is the node itself or a tailnet address.
+ */
+const AGENT = String.raw`
+get() {
+  out=$(printf 'header = "%s: %s"\n' "$header" "$token" | curl -q -sk -K - --noproxy '*' --connect-timeout 2 -m 10 -w '\n%{http_code}' "$2") || return 1
+  status=$(printf '%s\n' "$out" | tail -n 1)
+  # A TLS port answers a plain request with 400.
+  [ "$status" != 400 ] || return 1
+  echo "$1 $status $(printf '%s\n' "$out" | sed '$d' | base64 | tr -d '\n')"
+}
+agent() {
+  name=$1 header=$2 token=$3 path=$4; shift 4
+  for url; do
+    if get "$name-self" "$url/v1/agent/self"; then get "$name-cluster" "$url$path"; return 0; fi
+  done
+}`;
+
+function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: readonly string[]): string {
+  const token = variables[TOKENS[name]]?.trim() ?? "";
+  if (/[^\x21-\x7e]|["\\]/.test(token))
+    throw new UserError(`${TOKENS[name]} contains a space, quote or control character.\nFix: export the token alone`);
+  const { consulHttp, consulHttps, nomadHttp } = CLUSTER_PORTS;
+  const [header, path, http, https] =
+    name === "consul"
+      ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
+      : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
+  const urls = hosts.flatMap((host) => [`http://${host}:${http}`, `https://${host}:${https}`]);
+  return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
+}
+
+/** The script itself arrives on standard input, which its commands must not read. */
+const script = (...lines: readonly string[]): string =>
+  `${AGENT}\nmain() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
+
+/** @param address the node's own, in the tailnet */
+export function nodeScript(address: string, registryHost: string, variables: Variables): string {
+  return script(
+    'echo "system $(uname -s) $(uname -m)"',
+    "command -v curl >/dev/null || echo no-curl",
+    `for mark in owner nomad consul; do [ ! -e ${ROLLOUT_STATE}/$mark ] || echo managed; done`,
+    // An agent in a container with its own network is not the node's.
+    `ps -e -ww -o netns= -o args= 2>/dev/null | awk -v own="$(ps -o netns= -p $$ 2>/dev/null)" '$1 + 0 == own + 0 && $3 == "agent" { sub(/.*\\//, "", $2); print $2 "-process" }'`,
+    `for file in ${REGISTRY_CREDENTIALS_FILE} /root/.docker/config.json; do`,
+    `  if grep -qsF -- ${quoted(registryHost)} "$file"; then echo "registry $file"; break; fi`,
+    "done",
+    agentCall("consul", variables, ["127.0.0.1", address]),
+    agentCall("nomad", variables, ["127.0.0.1", address]),
+  );
+}
+
+/** Queries Consul servers on other machines from a node. */
+export function consulServersScript(servers: readonly string[], variables: Variables): string {
+  return script(agentCall("consul", variables, servers));
+}
+
+type Fields = ReadonlyMap<string, readonly string[]>;
+
+function fieldsOf(node: string, lines: readonly string[]): Fields {
+  const fields = new Map(lines.map((line) => line.trim().split(" ")).map(([key, ...values]) => [key, values]));
+  if (!fields.has("end")) throw new Error(`The check of ${node} ended early.\nFix: check its login shell, then repeat`);
+  return fields;
+}
+
+/** @throws UserError when the node cannot be used, or an agent on it cannot be read */
+export function parseNodeFacts(node: string, lines: readonly string[]): NodeFacts {
+  const fields = fieldsOf(node, lines);
+  const [system, machine = ""] = fields.get("system") ?? [];
+  if (system !== "Linux" || !Object.hasOwn(ARCHITECTURES, machine))
+    throw new UserError(`${node} is ${system} on ${machine}.\nFix: choose a Linux machine on amd64 or arm64`);
+  if (fields.has("no-curl"))
+    throw new UserError(`${node} has no curl, so its agents cannot be queried.\nFix: on ${node}, install curl`);
+  if (fields.has("managed"))
+    throw new UserError(
+      `${node} already belongs to a deployed environment. A second one would replace its keys and configuration.\n` +
+        "Fix: use that environment's file, restoring it from git if need be, or choose other machines",
+    );
+  const nomad = readAgent(node, fields, "nomad", nomadSelfSchema, nomadClientsSchema);
+  return {
+    architecture: ARCHITECTURES[machine],
+    consul: readConsul(node, fields),
+    nomad: nomad && { ...nomad.self.config, clients: nomad.cluster },
+    registryCredentials: fields.get("registry")?.[0],
+  };
+}
+
+export function parseConsulServer(node: string, lines: readonly string[]): ConsulAgent | undefined {
+  return readConsul(node, fieldsOf(node, lines));
+}
+
+function readConsul(node: string, fields: Fields): ConsulAgent | undefined {
+  const agent = readAgent(node, fields, "consul", consulSelfSchema, z.array(z.string()).min(1));
+  return agent && { ...agent.self, peers: agent.cluster.map((peer) => peer.replace(/:\d+$/, "")) };
+}
+
+/** An agent that cannot be read is an error: treating it as absent would make foundation install a second one. */
+function readAgent<Self, Cluster>(
+  node: string,
+  fields: Fields,
+  name: keyof typeof TOKENS,
+  selfSchema: z.ZodType<Self>,
+  clusterSchema: z.ZodType<Cluster>,
+): { readonly self: Self; readonly cluster: Cluster } | undefined {
+  const title = name === "consul" ? "Consul" : "Nomad";
+  if (!fields.has(`${name}-self`)) {
+    if (!fields.has(`${name}-process`)) return undefined;
+    throw new UserError(
+      `A ${title} agent runs on ${node}, but its API does not answer on 127.0.0.1 or the tailnet address.\n` +
+        `Fix: let it listen there on its default port, without requiring client certificates`,
+    );
+  }
+  const read = <T>(key: string, schema: z.ZodType<T>): T => {
+    const [status = "nothing", body = ""] = fields.get(`${name}-${key}`) ?? [];
+    if (status === "403" || status === "401")
+      throw new UserError(
+        `${title} denied a request from ${node}, so its configuration is unknown.\nFix: export ${TOKENS[name]}=<a management token>`,
+      );
+    const { data } = schema.safeParse(parseJson(Buffer.from(body, "base64").toString("utf8")));
+    if (status === "200" && data !== undefined) return data;
+    throw new UserError(
+      `${title} gave ${node} an unusable answer (status: ${status}).\nFix: check that the cluster has a leader: ${name} operator raft list-peers`,
+    );
+  };
+  return { self: read("self", selfSchema), cluster: read("cluster", clusterSchema) };
+}
