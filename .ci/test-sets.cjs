@@ -31,6 +31,7 @@ module.exports = {
   scheduled: {
     programs: { script: "test:programs", except: APP_PROGRAMS },
     platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
+    existing: { script: "test:existing" },
     faults: labSet("egress", "failures", "singleton"),
     recovery: labSet("recovery"),
     data: labSet("backfill", "backup", "move", "pairs"),

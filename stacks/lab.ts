@@ -8,9 +8,11 @@ import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import { ConsulServers } from "../constructs/lab/consul-servers";
 import { LabAuthority } from "../constructs/lab/authority";
+import { ExistingAgents } from "../constructs/lab/existing";
 import { HostKey } from "../constructs/lab/host-key";
 import type { LabLogin } from "../constructs/lab/login";
 import { LabMachine } from "../constructs/lab/machine";
+import { CLIENT, RELEASES } from "../constructs/lab/members";
 import { LabNodes, LabSsh } from "../constructs/lab/nodes";
 import { OpenBao } from "../constructs/lab/openbao";
 import { exitMachine, LabTailnet, operatorMachine } from "../constructs/lab/tailnet";
@@ -56,23 +58,42 @@ export class LabStack extends PlatformStack {
       ? new LabTailnet(this, "tailnet", { ...containers, environment, authority })
       : undefined;
     const network = { ...containers, ...(tailnet ? { tailnet } : {}) };
-    if (hasTailnet(environment)) {
-      operatorMachine(this, network, environment);
-      if (environment.egress) exitMachine(this, network);
-    }
-    const consul = new ConsulServers(this, "consul", { ...network, environment, authority, dns: nodeDns });
-    const openbao = new OpenBao(this, "vault", { ...network, environment, authority, dns: nodeDns });
+    const agents = lab.existing && new ExistingAgents(this, "existing", environment);
+    const consul = agents ?? new ConsulServers(this, "consul", { ...network, environment, authority, dns: nodeDns });
+    const openbao =
+      environment.vault && new OpenBao(this, "vault", { ...network, environment, authority, dns: nodeDns });
     registryMachine(this, network, environment);
 
     const ssh = new LabSsh(this, "ssh", [...nodes.map((node) => node.name), witness.name, "legacy"]);
     const nodeImage = built("node");
-    const { machines, witness: third } = new LabNodes(this, "nodes", {
+    const {
+      machines,
+      witness: third,
+      addMachine,
+    } = new LabNodes(this, "nodes", {
       ...network,
       environment,
       login: ssh,
       image: nodeImage,
       existing: { consulGossipKey: consul.gossipKey, caPem: authority.caPem },
+      agents,
     });
+    if (hasTailnet(environment)) {
+      operatorMachine(this, network, environment, agents && addMachine);
+      if (environment.egress) exitMachine(this, network);
+    }
+    if (lab.existing) {
+      const { client, releases } = lab.existing;
+      addMachine(CLIENT, client, { files: agents!.filesOf(CLIENT, client) });
+      new LabMachine(this, RELEASES, {
+        ...network,
+        name: RELEASES,
+        address: releases,
+        image: nodeImage,
+        entrypoint: ["serve-releases.sh"],
+        container: { init: true },
+      });
+    }
 
     // Legacy trades by its tailnet address.
     const known = environment.egress ? [...environment.egress.addresses, environment.legacy.host.tailnetAddress] : [];
@@ -126,7 +147,11 @@ export class LabStack extends PlatformStack {
       false,
     );
     this.outputs(
-      { "consul-token": consul.managementToken, "vault-token": openbao.rootToken, "ssh-private-key": ssh.privateKey },
+      {
+        "consul-token": consul.managementToken,
+        ...(openbao && { "vault-token": openbao.rootToken }),
+        "ssh-private-key": ssh.privateKey,
+      },
       true,
     );
   }

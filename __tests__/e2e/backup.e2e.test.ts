@@ -41,8 +41,8 @@ const json = async <T>(args: readonly string[], accept?: readonly number[]): Pro
   JSON.parse((await gvfxData([...args, "--json"], accept)).output) as T;
 
 async function secret(path: string): Promise<Readonly<Record<string, string>>> {
-  const { vault } = access();
-  const answer = await request(`${vault.address}/v1/${environment.vault.kvMount}/data/${path}`, {
+  const vault = access().vault!;
+  const answer = await request(`${vault.address}/v1/${environment.vault!.kvMount}/data/${path}`, {
     ca: vault.caPem,
     headers: { "x-vault-token": vault.token },
   });

@@ -1,9 +1,9 @@
 /**
- * An operator's first evening: a fresh checkout, an environment file of one's own for machines that exist, and README's
- * commands as they stand there, one after the other. The machines are a lab's; nothing else of the lab is used.
+ * A first deploy on blank nodes with Vault and separate Consul servers: a fresh checkout, and a hand-written environment
+ * file. The machines are a lab's; nothing else of the lab is used. existing-machines.e2e.test.ts covers the other layout.
  */
 import { spawn } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { production as example } from "../../environments/example";
@@ -11,7 +11,7 @@ import { labWithoutTailnet as labInput } from "../../environments/lab";
 import { loadEnvironment } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { VaultClient } from "../../scripts/systems/vault";
-import { labAccess, type LabAccess } from "../../scripts/systems/lab/credentials";
+import { labAccess, type Endpoint } from "../../scripts/systems/lab/credentials";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
@@ -25,20 +25,14 @@ const MACHINES = "lab-without-tailnet";
 const environment = loadEnvironment(MACHINES);
 const lab = environment.lab!;
 
-/** What README says to type, between "## Your own platform" and the next heading: every line of its shell blocks. */
-const LINES = (/^## Your own platform\n([\s\S]*?)^## /m.exec(readFileSync("README.md", "utf8"))?.[1] ?? "")
-  .split("```sh\n")
-  .slice(1)
-  .flatMap((block) => block.split("```")[0].split("\n"))
-  .map((line) => line.replace(/\s+#.*$/, "").trim())
-  .filter((line) => line !== "");
+const LINES = ["npm start", "npm run doctor", "npm run gvfx -- deploy", "npm run gvfx -- smoke"];
 
 const checkout = mkdtempSync(join(tmpdir(), "gvfx-operator-"));
 const agent = join(checkout, "agent.sock");
 let sshAgent: ReturnType<typeof spawn> | undefined;
 
 /** The lab's machines as an operator describes what exists: nothing is read from a lab's states, and everything is pinned. */
-function operatorsEnvironment(initializeEmptyVolumes: boolean): EnvironmentInput {
+function operatorsEnvironment(): EnvironmentInput {
   const { hostKeys, consul } = labAccess(environment);
   const { lab: _machines, ...input } = labInput;
   return {
@@ -59,7 +53,7 @@ function operatorsEnvironment(initializeEmptyVolumes: boolean): EnvironmentInput
     lease: { ...input.lease, fallback: { enabled: true, authority: { pem: consul.caPem } } },
     dataPlane: {
       ...input.dataPlane,
-      initializeEmptyVolumes,
+      initializeEmptyVolumes: false,
       backup: {
         ...input.dataPlane.backup,
         clusterSnapshots: {
@@ -101,7 +95,7 @@ function credentials(): Readonly<Record<string, string | undefined>> {
     SSH_AUTH_SOCK: agent,
     CONSUL_HTTP_TOKEN: consul.token,
     CONSUL_CACERT: ca,
-    VAULT_TOKEN: vault.token,
+    VAULT_TOKEN: vault!.token,
     VAULT_CACERT: ca,
     NOMAD_TOKEN: undefined,
     NOMAD_CACERT: undefined,
@@ -110,7 +104,7 @@ function credentials(): Readonly<Record<string, string | undefined>> {
 
 /** As typed at a terminal in the checkout; every question is answered with y. */
 async function typed(line: string): Promise<string> {
-  const token = line.endsWith("smoke") ? { API_TOKEN: await apiTokenOf(labAccess(environment).vault) } : {};
+  const token = line.endsWith("smoke") ? { API_TOKEN: await apiTokenOf(labAccess(environment).vault!) } : {};
   const said: string[] = [];
   const expected = EXPECTED[line];
   await run("sh", ["-c", `(while echo y; do sleep 1; done) 2>/dev/null | script -qec '${line}' /dev/null`], {
@@ -123,9 +117,9 @@ async function typed(line: string): Promise<string> {
   return said.join("\n");
 }
 
-async function apiTokenOf({ address, token, caPem }: LabAccess["vault"]): Promise<string> {
+async function apiTokenOf({ address, token, caPem }: Endpoint): Promise<string> {
   const secret = await new VaultClient(address, { ca: caPem }, token).readSecret(
-    environment.vault.kvMount,
+    environment.vault!.kvMount,
     "app/api-token",
   );
   return String(secret?.fields.API_TOKEN);
@@ -154,7 +148,7 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
   }, 300_000);
 
   test("doctor and deploy refuse a node with a hand-started Nomad and a job, and no file changes on any node", async () => {
-    writeEnvironment(operatorsEnvironment(true));
+    writeEnvironment(operatorsEnvironment());
     const shell = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output;
     const job =
       'job "theirs" {\ntask "sleep" {\ndriver = "raw_exec"\nconfig {\ncommand = "/bin/sleep"\nargs = ["4242"]\n}\n}\n}';
@@ -198,21 +192,10 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
     }
   });
 
-  test("README's commands, as they stand there, end with a platform that works", async () => {
-    writeEnvironment(operatorsEnvironment(true));
-    expect(LINES.length).toBeGreaterThan(5);
-    const said = new Map<string, string>();
-    for (const line of LINES) {
-      const text = await typed(line);
-      process.stderr.write(`$ ${line}\n${text}\n`);
-      said.set(line, text);
-      if (line.endsWith("deploy data-plane")) writeEnvironment(operatorsEnvironment(false));
-    }
-    // Each stack says what comes next where there is something to do, in README's own words.
-    expect(said.get("npm run gvfx -- deploy foundation")).toMatch(
-      /\nNext:\nnpm run gvfx -- authority .*\nnpm run gvfx -- secrets init .*\nnpm run gvfx -- deploy data-plane/,
-    );
-    expect(said.get("npm run gvfx -- deploy data-plane")).toContain("set dataPlane.initializeEmptyVolumes to false");
+  test("one deploy, with no edit in between, ends with a platform that works", async () => {
+    writeEnvironment(operatorsEnvironment());
+    for (const line of LINES) process.stderr.write(`$ ${line}\n${await typed(line)}\n`);
+    expect(await typed("npm run gvfx -- deploy --yes")).not.toContain("Apply complete");
   }, 1_800_000);
 
   test("the reader's token and the nodes' key show how it is: well, but for a first backup that is not due yet", async () => {

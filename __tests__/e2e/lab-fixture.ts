@@ -123,8 +123,8 @@ export const UP_OUTPUT = ".gvfx/lab/e2e-up.txt";
 
 /** The API's Bearer token, as a caller of it would be given it. */
 export async function apiToken(): Promise<string> {
-  const { vault } = access();
-  const answer = await request(`${vault.address}/v1/${environment.vault.kvMount}/data/app/api-token`, {
+  const vault = access().vault!;
+  const answer = await request(`${vault.address}/v1/${environment.vault!.kvMount}/data/app/api-token`, {
     ca: vault.caPem,
     headers: { "x-vault-token": vault.token },
   });

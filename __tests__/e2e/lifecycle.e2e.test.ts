@@ -7,10 +7,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { overlapsOf } from "../../scripts/drill/analysis-intervals";
-import type { Stretch } from "../../scripts/drill/result";
 import type { CutoverStatus } from "../../scripts/migration/cutover/text";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
-import { pollUntil } from "../../scripts/command/poll";
+import type { Side } from "../../scripts/systems/sides";
 import { run, type RunOptions } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
@@ -26,7 +25,8 @@ import {
 } from "./lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./runbook-data-node";
-import { enableLegacyTicks, WorkerTicks } from "./worker-ticks";
+import { check, log, step } from "./sequence";
+import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
 
 const PAGE_WITHIN_S = 60;
 /** Longer than the limit, so that a late page is reported with its time. */
@@ -37,45 +37,10 @@ const QUIET_MS = 20_000;
 const DATA_NODE = environment.dataPlane.node;
 const KEYS = kvPaths(namespace);
 
-const began = Date.now();
-const secondsSince = (time: number): string => ((Date.now() - time) / 1_000).toFixed(0);
-const log = (line: string): void => void process.stderr.write(`[${secondsSince(began).padStart(4)} s] ${line}\n`);
-
 /** GVFX_ENV: the operator edits the environment after the node loss. */
 let selected = LAB;
-let failedStep: string | undefined;
 let recorder: WorkerTicks | undefined;
 const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
-
-/** A test that logs its duration. After a failed `step` it fails at once. */
-function check(title: string, minutes: number, body: () => Promise<void> | void): void {
-  test(
-    title,
-    async () => {
-      if (failedStep) throw new Error(`not reached: "${failedStep}" failed`);
-      const start = Date.now();
-      log(`== ${title}`);
-      try {
-        await body();
-        log(`== passed in ${secondsSince(start)} s: ${title}`);
-      } catch (error) {
-        log(`== FAILED after ${secondsSince(start)} s: ${title}\n${String(error)}`);
-        throw error;
-      }
-    },
-    minutes * 60_000,
-  );
-}
-
-/** A check that everything after it depends on. */
-function step(title: string, minutes: number, body: () => Promise<void>): void {
-  check(title, minutes, async () => {
-    // Set first, because a timeout throws nothing here.
-    failedStep = title;
-    await body();
-    failedStep = undefined;
-  });
-}
 
 const ended = new AbortController();
 const runCli = (command: string, options: RunOptions = {}) =>
@@ -117,21 +82,7 @@ async function expectNoClaim(): Promise<void> {
   expect({ status, text }).toEqual({ status: 404, text: "" });
 }
 
-const sideOf = ({ node }: Stretch) => (node === "legacy" ? "legacy" : "nomad");
-
-/** Waits for new ticks. They must be of one worker on that side, and no two workers may have overlapped so far. */
-async function expectOneWorker(side: "legacy" | "nomad", down?: string): Promise<void> {
-  await ticks().read(down);
-  const since = ticks().clock.now();
-  const stretches = await pollUntil(
-    () => ticks().read(down),
-    (all) => all.some(({ to }) => to > since + 1_000),
-    { ms: RECOVER_WITHIN_S * 1_000, everyMs: 2_000 },
-  );
-  expect(overlapsOf(stretches)).toEqual([]);
-  const workers = new Map(stretches.filter(({ to }) => to > since).map((it) => [it.instance, sideOf(it)]));
-  expect([...workers.values()]).toEqual([side]);
-}
+const expectOneWorker = (side: Side, down?: string) => ticks().expectOneWorker(side, down);
 
 const isNoWorkerPage = ({ kind, severity, summary }: ReceivedAlert) =>
   kind === "one-worker" && severity === "critical" && summary.includes("NO WORKER RUNS");

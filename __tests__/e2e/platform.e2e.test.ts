@@ -180,9 +180,9 @@ describeUnless(labMissing(), "the lab", () => {
     });
 
     test("OpenBao: secrets and mounts", async () => {
-      const { vault } = access();
+      const vault = access().vault!;
       for (const path of [
-        `/v1/${environment.vault.kvMount}/data/data/postgres`,
+        `/v1/${environment.vault!.kvMount}/data/data/postgres`,
         "/v1/sys/mounts",
         "/v1/auth/token/lookup-self",
       ])
@@ -425,7 +425,7 @@ describeUnless(labMissing(), "the lab", () => {
 
   test("what a deploy says holds no token either", async () => {
     const { consul, vault, nomad } = access();
-    const secrets = [consul.token, vault.token, nomad.token];
+    const secrets = [consul.token, vault!.token, nomad.token];
     for (const stack of LAB_STACKS) {
       const text = readFileSync(`.gvfx/lab/logs/${stack}-apply.log`, "utf8");
       expect([stack, secrets.filter((secret) => text.includes(secret)).length]).toEqual([stack, 0]);

@@ -40,7 +40,7 @@ const otherNode = nodeWithoutData(environment).name;
 const THREE_VOTERS = /Failure ?Tolerance\W+1/;
 
 async function writeVault(path: string, body: object = {}): Promise<string> {
-  const { address, caPem, token } = access().vault;
+  const { address, caPem, token } = access().vault!;
   const { status, text } = await request(`${address}/v1/${path}`, {
     method: "POST",
     ca: caPem,

@@ -1,4 +1,5 @@
 /** Records when each worker ran, on Nomad and on the legacy host, from the ticks that the worker's double writes. */
+import { pollUntil } from "../../scripts/command/poll";
 import { overlapsOf } from "../../scripts/drill/analysis-intervals";
 import { DrillClock } from "../../scripts/drill/clock";
 import type { Stretch } from "../../scripts/drill/result";
@@ -7,9 +8,13 @@ import { TickReader } from "../../scripts/drill/tick-reader";
 import { TickRecord } from "../../scripts/drill/tick-record";
 import { Engine } from "../../scripts/systems/docker";
 import { labMachines } from "../../scripts/systems/lab/machines";
+import type { Side } from "../../scripts/systems/sides";
 import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
 
 const LEGACY_FOLDER = "/var/tmp";
+const TICKS_WITHIN_MS = 180_000;
+
+export const sideOf = ({ node }: Stretch): Side => (node === "legacy" ? "legacy" : "nomad");
 
 /** Restarts the legacy worker with ticks, which the double writes by default only under Nomad. */
 export async function enableLegacyTicks(): Promise<void> {
@@ -57,6 +62,20 @@ export class WorkerTicks {
     return [...this.record.stretches(0, Infinity), ...stretchesOf("plain", "legacy", ticks)].sort(
       (a, b) => a.from - b.from,
     );
+  }
+
+  /** Waits for new ticks. They must be of one worker on that side, and no two workers may have overlapped so far. */
+  async expectOneWorker(side: Side, down?: string): Promise<void> {
+    await this.read(down);
+    const since = this.clock.now();
+    const stretches = await pollUntil(
+      () => this.read(down),
+      (all) => all.some(({ to }) => to > since + 1_000),
+      { ms: TICKS_WITHIN_MS, everyMs: 2_000 },
+    );
+    expect(overlapsOf(stretches)).toEqual([]);
+    const workers = new Map(stretches.filter(({ to }) => to > since).map((it) => [it.instance, sideOf(it)]));
+    expect([...workers.values()]).toEqual([side]);
   }
 
   async close(): Promise<void> {

@@ -4,8 +4,16 @@ import type { ContainerConfig } from "@cdktf/provider-docker/lib/container";
 import { Fn } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
+import type { ExistingAgents } from "./existing";
 import { isolationScript } from "./isolation";
-import { LabMachine, publishedPorts, TUN, type LabNetworkProps, type MachineFile } from "./machine";
+import {
+  LabMachine,
+  publishedPorts,
+  TUN,
+  type LabMachineProps,
+  type LabNetworkProps,
+  type MachineFile,
+} from "./machine";
 
 export interface LabNodesProps extends LabNetworkProps {
   readonly environment: Environment;
@@ -14,6 +22,8 @@ export interface LabNodesProps extends LabNetworkProps {
   readonly image: string;
   /** What the operator of the existing Consul and Vault would have placed on the nodes. */
   readonly existing: { readonly consulGossipKey: string; readonly caPem: string };
+  /** Agents that the machines run already. @default none: the machines are blank */
+  readonly agents?: ExistingAgents;
 }
 
 /**
@@ -48,24 +58,32 @@ const BOOTED = "systemctl is-system-running";
 /** The witness is still to join by then. */
 const WITNESS_BOOTED = "systemctl is-active ssh";
 
+/** Adds a machine with systemd and tailscaled, and without a container engine. */
+export type SystemMachine = (
+  name: string,
+  address: string,
+  props?: Pick<LabMachineProps, "files" | "published">,
+) => LabMachine;
+
 export class LabNodes extends Construct {
   /** App nodes by name. */
   readonly machines: Record<string, LabMachine> = {};
   readonly witness: LabMachine;
+  readonly addMachine: SystemMachine;
 
-  constructor(scope: Construct, id: string, { environment, login, image, existing, ...network }: LabNodesProps) {
+  constructor(
+    scope: Construct,
+    id: string,
+    { environment, login, image, existing, agents, ...network }: LabNodesProps,
+  ) {
     super(scope, id);
     const { consul, vault, nomad, nodes, witness } = environment;
     const membership = network.tailnet?.membership;
-    const files = (name: string, address: string): MachineFile[] => [
+    const system = (name: string, address: string, published?: LabMachineProps["published"]): MachineFile[] => [
       {
         path: "/etc/lab-routes.sh",
-        content: isolationScript(network.lab, address, publishedPorts({ ...network, name })),
+        content: isolationScript(network.lab, address, publishedPorts({ ...network, name, published })),
       },
-      ...login.filesOf(name, "/root"),
-      { path: consul.gossipKeyFile, content: existing.consulGossipKey, mode: "0600" },
-      { path: consul.caFile, content: existing.caPem },
-      ...(vault.caFile ? [{ path: vault.caFile, content: existing.caPem }] : []),
       ...(membership
         ? [
             ...membership.files,
@@ -78,8 +96,18 @@ export class LabNodes extends Construct {
           ]
         : []),
     ];
+    const files = (name: string, address: string): MachineFile[] => [
+      ...system(name, address),
+      ...login.filesOf(name, "/root"),
+      ...(agents?.filesOf(name, address) ?? [
+        { path: consul.gossipKeyFile, content: existing.consulGossipKey, mode: "0600" },
+        { path: consul.caFile, content: existing.caPem },
+        ...(vault?.caFile ? [{ path: vault.caFile, content: existing.caPem }] : []),
+      ]),
+    ];
     const node = {
-      healthy: BOOTED,
+      // Existing agents restart until the tailnet has assigned their address.
+      healthy: agents ? WITNESS_BOOTED : BOOTED,
       joinsItself: true,
       container: { ...NODE, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
     };
@@ -110,6 +138,18 @@ export class LabNodes extends Construct {
       ...node,
       healthy: WITNESS_BOOTED,
     });
+    this.addMachine = (name, address, { files: own = [], published } = {}) =>
+      new LabMachine(this, name, {
+        ...network,
+        ...node,
+        name,
+        address,
+        image,
+        published,
+        command: [...NO_ENGINE, "systemd.mask=ssh.service"],
+        files: [...system(name, address, published), ...own],
+        healthy: "systemctl is-active tailscaled",
+      });
   }
 }
 

@@ -30,7 +30,7 @@ export class OpenBao extends Construct {
     super(scope, id);
     this.rootToken = secretUuid(this, "root-token").uuid;
     const sealKey = new Bytes(this, "seal-key", { length: 32 }).base64;
-    const [address] = environment.vault.servers;
+    const [address] = environment.vault!.servers;
     const { cert, key } = authority.issue("openbao", { address, dnsNames: [] });
 
     new LabMachine(this, "openbao", {

@@ -11,6 +11,7 @@ import type { LabAuthority } from "./authority";
 import { LabMachine, type LabNetworkProps } from "./machine";
 import { EXIT, labMembers, OUTSIDE } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
+import type { SystemMachine } from "./nodes";
 
 const CONTROL = "control";
 const CA = "/etc/tailnet/ca.pem";
@@ -18,6 +19,9 @@ const KEYS = "/keys";
 const FORWARDING = "/etc/haproxy-forwarding.cfg";
 /** Addresses are given in the order of joining, from the start of this range. They do not reach those that the environment names. */
 const PREFIX = "100.126.0.0/15";
+
+/** Of a service of the operator's own. */
+export const UNRELATED_PORT = 8096;
 
 export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
   readonly environment: TailnetEnvironment;
@@ -60,7 +64,7 @@ export class LabTailnet extends Construct {
           content: labMembers(environment, lab)
             // The witness joins by foundation's key.
             .map(({ name, address: wanted, owner }) =>
-              [name, wanted, name === environment.witness.name ? "-" : owner].join(" ").concat("\n"),
+              [name, wanted, name === environment.witness.name && !lab.existing ? "-" : owner].join(" ").concat("\n"),
             )
             .join(""),
         },
@@ -127,27 +131,42 @@ function configuration({ consul, nodes }: TailnetEnvironment, server: string, ad
 function existingPolicy(environment: TailnetEnvironment): object {
   const { tailnet, consul } = environment;
   const [operator] = tailnet.operators;
-  const peers = [...new Set([tailnet.consulTag, tailnet.vaultTag])];
+  const { consulTag, vaultTag } = tailnet;
+  if (!consulTag || !vaultTag) return personalPolicy(operator);
+  const peers = [...new Set([consulTag, vaultTag])];
   const joined = [...peers, OUTSIDE, EXIT, tailnetTags(environment).legacy];
   return {
     tagOwners: Object.fromEntries(joined.map((tag) => [tag, [operator]])),
     grants: [
-      { src: [tailnet.consulTag], dst: [tailnet.consulTag], ip: ["*"] },
+      { src: [consulTag], dst: [consulTag], ip: ["*"] },
       {
         src: [operator],
-        dst: [tailnet.consulTag],
+        dst: [consulTag],
         ip: [
           `tcp:${new URL(consul.address).protocol === "https:" ? CLUSTER_PORTS.consulHttps : CLUSTER_PORTS.consulHttp}`,
         ],
       },
       // The nodes are the operator's own devices until foundation has checked and tagged them.
       { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
-      { src: [operator], dst: [tailnet.vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
+      { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
       // headscale shows a machine, even an exit node, only to members that may reach it.
       { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
     ],
     autoApprovers: { exitNode: [EXIT] },
     // A machine that boots while the control server is down still has its address and its peers.
+    nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
+  };
+}
+
+/** One person's tailnet: their devices reach each other, and everyone reaches one port that the platform does not use. */
+function personalPolicy(operator: string): object {
+  return {
+    tagOwners: { [OUTSIDE]: [operator] },
+    grants: [
+      { src: [operator], dst: [operator], ip: ["*"] },
+      { src: ["*"], dst: ["*"], ip: [`tcp:${UNRELATED_PORT}`] },
+      { src: ["*"], dst: [OUTSIDE], ip: ["*"] },
+    ],
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
   };
 }
@@ -168,8 +187,14 @@ export function exitMachine(scope: Construct, network: LabNetworkProps): void {
 /**
  * The operator's device. Connections to the published ports go through it, so
  * the policy denies them what it denies an operator.
+ * @param system makes it a whole machine, on which commands can be typed. @default it only forwards
  */
-export function operatorMachine(scope: Construct, network: LabNetworkProps, environment: TailnetEnvironment): void {
+export function operatorMachine(
+  scope: Construct,
+  network: LabNetworkProps,
+  environment: TailnetEnvironment,
+  system?: SystemMachine,
+): void {
   const { lab } = network;
   const members = labMembers(environment, lab);
   const ways = lab.published.flatMap(({ machine, port, on }) =>
@@ -179,15 +204,19 @@ export function operatorMachine(scope: Construct, network: LabNetworkProps, envi
   const control = lab.published.filter(({ machine }) => machine === CONTROL);
   const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA}`;
   const all = [...ways, ...control.map(({ on }) => ({ to: api, on }))];
-  const operator = new LabMachine(scope, "operator", {
-    ...network,
-    name: "operator",
-    address: lab.tailnet!.operator,
-    image: lab.images.node,
-    entrypoint: ["sleep", "infinity"],
-    container: { init: true },
-    published: all.map(({ on }) => ({ port: on, on })),
-  });
+  const address = lab.tailnet!.operator;
+  const published = all.map(({ on }) => ({ port: on, on }));
+  const operator =
+    system?.("operator", address, { published }) ??
+    new LabMachine(scope, "operator", {
+      ...network,
+      name: "operator",
+      address,
+      image: lab.images.node,
+      entrypoint: ["sleep", "infinity"],
+      container: { init: true },
+      published,
+    });
   new LabMachine(scope, "entrance", {
     ...network,
     name: "entrance",

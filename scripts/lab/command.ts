@@ -52,6 +52,10 @@ export function labCommand(io: LabDependencies = {}): Command {
       run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: Side }) => {
         const lab = requireLab(env);
         const appSource = appSourceOf(variables);
+        if (lab.existing) {
+          await labUp(env, lab, { terminal, write });
+          return write("\nThe machines are up, without the platform. Next: docs/lab.md#existing-machines");
+        }
         write(
           `The lab "${env.name}" on this machine. What is real, and what is a double:\n${partsTable(lab, appSource)}\n`,
         );

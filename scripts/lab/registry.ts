@@ -1,5 +1,12 @@
 /** Copies the platform's images to the lab's registry, pins the digests that it reports, and has both nodes pull them. */
-import { imageReference, IMAGE_ROLES, type ImageLock, type ImageRole, type LockedImage } from "../../contracts/images";
+import {
+  imageReference,
+  IMAGE_ROLES,
+  UNPINNED_IMAGES,
+  type ImageLock,
+  type ImageRole,
+  type LockedImage,
+} from "../../contracts/images";
 import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { readImageLock } from "../../environments/files";
@@ -91,6 +98,12 @@ export class LabRegistry {
     );
   }
 
+  /** Pushes all images under the given tags, as an operator's own pipeline would. Pins nothing, and no node pulls. */
+  async publish(tagOf: (role: ImageRole) => string, onLine: (line: string) => void): Promise<void> {
+    await this.waitForRegistry();
+    for (const role of IMAGE_ROLES) await this.pushOne(role, UNPINNED_IMAGES[role], onLine, tagOf(role));
+  }
+
   /**
    * Pushes changed images, and has nodes pull each as soon as the registry has it. Writes the lock file when all are
    * pushed. Waits for a registry that is still starting.
@@ -126,7 +139,12 @@ export class LabRegistry {
     return `${entries.filter(([role, image]) => image !== before[role]).length} of ${roles.length} pushed`;
   }
 
-  private async pushOne(role: ImageRole, known: LockedImage, onLine: (line: string) => void): Promise<LockedImage> {
+  private async pushOne(
+    role: ImageRole,
+    known: LockedImage,
+    onLine: (line: string) => void,
+    name?: string,
+  ): Promise<LockedImage> {
     const source = this.sources[role];
     const id = await this.imageId(source);
     if (!id)
@@ -138,7 +156,7 @@ export class LabRegistry {
     if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
       return known;
     onLine(`pushes ${role}`);
-    const tag = `${repository}:${id.slice("sha256:".length, "sha256:".length + 12)}`;
+    const tag = `${repository}:${name ?? id.slice("sha256:".length, "sha256:".length + 12)}`;
     await this.engine.text(["tag", source, tag]);
     const output = await this.engine.text(["push", tag]);
     // Only the push needed this tag; the image keeps its own name.

@@ -5,6 +5,9 @@ import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { labAccess, stackOutputs } from "../systems/lab/credentials";
 import { appSources, buildAppImages, builtImages, installStartScript, type AppSource } from "./app-source";
+import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
+import { tagToPin } from "../deploy/first/pin-images";
+import { startForeignWork } from "./existing";
 import { LabRegistry } from "./registry";
 import { convexCli } from "../systems/convex/cli";
 import { convexAccess } from "../systems/convex/access";
@@ -107,9 +110,16 @@ export async function labUp(
     : [];
   // Each stack is synthesized when the digests of its images are known.
   const synth = { title: "synth", run: () => synthesizeLab(selectorOf(env.name)) };
-  const steps: Steps = [
-    ...prepare,
-    synth,
+  const tagOf = (role: ImageRole): string => tagToPin(role, UNPINNED_IMAGES);
+  const existing: Steps = [
+    deploy("lab", "network, machines with Consul and Nomad, registry"),
+    { title: "all images to the registry", run: ({ report }) => registry.publish(tagOf, report) },
+    {
+      title: "the operator's own jobs",
+      run: () => startForeignWork(env, labAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
+    },
+  ];
+  const platform: Steps = [
     { parallel: [machines, [firstImages]] },
     synth,
     { parallel: [[deploy("data-plane", "Postgres, MinIO, Convex"), ...functions], [allImages]] },
@@ -138,6 +148,7 @@ export async function labUp(
       },
     },
   ];
+  const steps: Steps = [...prepare, synth, ...(lab.existing ? existing : platform)];
   const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
@@ -261,7 +272,7 @@ export function entrances(env: Environment, lab: Lab): string {
   return [
     `  frontend  http://${on(first, env.ports.frontend)}  http://${on(second, env.ports.frontend)}`,
     `  API       http://${on(first, env.ports.api)}  http://${on(second, env.ports.api)}`,
-    `  Nomad     ${env.nomad.address}    Consul  ${env.consul.address}    OpenBao  ${env.vault.operatorAddress}`,
+    `  Nomad     ${env.nomad.address}    Consul  ${env.consul.address}    OpenBao  ${env.vault?.operatorAddress}`,
     "  URLs, authorities and tokens: npm run gvfx -- lab open; state of everything: npm run gvfx -- lab status",
   ].join("\n");
 }

@@ -1,4 +1,5 @@
 /** The machines of the lab, from the environment. */
+import { CLIENT, RELEASES } from "../../../constructs/lab/members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "../../../constructs/lab/names";
 import type { Environment, Lab } from "../../../environments/schema";
 
@@ -40,8 +41,10 @@ export function labMachines(env: Environment, lab: Lab): Machine[] {
   return [
     ...env.nodes.map((node) => machine(node.name, "node", node.tailnetAddress)),
     ...(env.witness.tailnetAddress ? [machine(env.witness.name, "witness", env.witness.tailnetAddress)] : []),
-    ...env.consul.servers.map((address, index) => machine(`consul-${index + 1}`, "consul", address)),
-    ...env.vault.servers.map((address) => machine("openbao", "vault", address)),
+    ...(lab.existing
+      ? [machine(CLIENT, "device", lab.existing.client), machine(RELEASES, "device", lab.existing.releases)]
+      : env.consul.servers.map((address, index) => machine(`consul-${index + 1}`, "consul", address))),
+    ...(env.vault?.servers ?? []).map((address) => machine("openbao", "vault", address)),
     machine("registry", "registry", env.images.registry.host.replace(/:\d+$/, "")),
     machine("exchange", "exchange", lab.exchange.tailnetAddress),
     machine("legacy", "legacy", env.legacy.host.tailnetAddress),

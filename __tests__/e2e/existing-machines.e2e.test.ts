@@ -1,0 +1,201 @@
+/**
+ * From three machines that run Consul and Nomad to a migrated system: `npm run test:existing`.
+ * Every gvfx command is typed on the lab's laptop, in a fresh clone, with the environment file that `init` wrote.
+ */
+import { readFileSync } from "node:fs";
+import { CLIENT } from "../../constructs/lab/members";
+import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
+import { IMAGE_ROLES } from "../../contracts/images";
+import { quoted } from "../../contracts/shell";
+import { labExistingMachines as input } from "../../environments/lab-existing";
+import { overlapsOf } from "../../scripts/drill/analysis-intervals";
+import { FOREIGN_KEY, FOREIGN_PATH } from "../../scripts/lab/existing";
+import { labAccess } from "../../scripts/systems/lab/credentials";
+import { fingerprint } from "../../scripts/systems/ssh";
+import { describeUnless } from "../systems/terraform/terraform";
+import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
+import { onLaptop, prepareLaptop, type } from "./laptop";
+import { check, log, secondsSince, step } from "./sequence";
+import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
+
+const GVFX = "npm run -s gvfx --";
+const NODES = ["server-1", "server-2", "witness"];
+const RECOVER_WITHIN_S = 300;
+
+let recorder: WorkerTicks | undefined;
+const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
+const shell = async (machine: string, script: string) => (await inMachine(machine, "sh", "-ec", script)).output.trim();
+const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await onLaptop(`${GVFX} status`)));
+const readCutoverState = async () =>
+  JSON.parse((await onLaptop(`${GVFX} cutover status --json`, { accept: [0, 1] })).output).state;
+
+/** The shell lines of README's first deploy. */
+function readReadmeCommands(): string[] {
+  const [, block] = /^## Your own platform\n[\s\S]*?```sh\n([\s\S]*?)```/m.exec(readFileSync("README.md", "utf8"))!;
+  return block
+    .trim()
+    .split("\n")
+    .map((line) => line.replace(/\s+#.*$/, ""));
+}
+
+/** The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. */
+function initFlags(): string {
+  const { images, resources, rollout, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy } = input;
+  const settings = {
+    ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
+    "dataPlane.postgres": dataPlane.postgres,
+    "legacy.commands": legacy.commands,
+    resources,
+    rollout,
+    tuning,
+    coverage,
+    alerts,
+    dataMove,
+    cutover,
+  };
+  return [
+    "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",
+    `--host-keys ${Object.values(labAccess(environment).hostKeys).map(fingerprint).join(",")}`,
+    `--registry ${images.registry.host} --releases http://${lab.existing!.releases}`,
+    ...Object.entries(settings).map(([path, value]) => `--set ${quoted(`${path}=${JSON.stringify(value)}`)}`),
+  ].join(" ");
+}
+
+/** Runs on each node the script that doctor prints for it. @returns on how many */
+async function applyDoctorsFixes(suffix: string): Promise<number> {
+  const report = JSON.parse((await onLaptop(`${GVFX} doctor --json`, { accept: [0, 1, 3] })).output);
+  const failed = (report.checks as { id: string; verdict: string; mend?: string }[]).filter(
+    ({ id, verdict }) => id.endsWith(suffix) && verdict === "fail",
+  );
+  for (const { id, mend } of failed) {
+    const script = mend!.slice(mend!.indexOf("\n") + 1);
+    log(`${id}: ${mend}`);
+    await shell(id.split(".")[0], `export CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}\n${script}`);
+  }
+  return failed.length;
+}
+
+/** What must not change: the processes of the operator's jobs, and Consul's processes, files and data. */
+async function readTheirs(): Promise<string[]> {
+  const token = `CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}`;
+  const consul =
+    "systemctl show --property MainPID consul; find /etc/consul.d /usr/bin/consul -type f -exec cksum {} + | sort";
+  return Promise.all([
+    shell("server-2", `pgrep -of ${quoted("^/bin/sh -c while .*/reports/log")}`),
+    shell(CLIENT, "pgrep -fx '/bin/sleep infinity'"),
+    shell("witness", `${token} consul kv get ${FOREIGN_KEY}`),
+    ...NODES.map((node) => shell(node, consul)),
+  ]);
+}
+
+describeUnless(labMissing(), "existing machines", () => {
+  const commands = readReadmeCommands();
+  let theirs: string[];
+  let began: number;
+
+  afterAll(async () => {
+    await recorder?.close();
+  });
+
+  step("the machines run the operator's Consul, Nomad and jobs", 20, async () => {
+    await gvfxLab("up");
+    await prepareLaptop();
+    await enableLegacyTicks();
+  });
+
+  step("init writes the environment file", 3, async () => {
+    expect(commands).toEqual(["init", "doctor", "deploy", "status"].map((name) => `npm run gvfx -- ${name}`));
+    began = Date.now();
+    await type(`${commands[0]} ${initFlags()}`);
+  });
+
+  step("doctor passes once Consul has what it printed", 10, async () => {
+    await type(commands[1], { accept: [1] });
+    expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
+    expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
+    await type(commands[1]);
+    theirs = await readTheirs();
+  });
+
+  step("deploy reaches a healthy platform", 30, async () => {
+    const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
+    await onLaptop("cat >/root/secrets.env", { input: secrets });
+    const output = await type(`${commands[2]} --yes --dotenv /root/secrets.env`);
+    log(`  init, doctor and deploy took ${secondsSince(began)} s`);
+    expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
+    await awaitHealthy();
+    await type(commands[3]);
+    await ticks().expectOneWorker("legacy");
+  });
+
+  check("the operator's jobs, Consul and tailnet rule are untouched", 3, async () => {
+    expect(await readTheirs()).toEqual(theirs);
+    expect(await shell("server-2", `find ${FOREIGN_PATH}/log -newermt '-10 seconds'`)).not.toBe("");
+    await shell(
+      "server-1",
+      `systemd-run --collect timeout 60 python3 -m http.server --directory /var/empty ${UNRELATED_PORT}`,
+    );
+    const url = `http://${environment.nodes[0].tailnetAddress}:${UNRELATED_PORT}`;
+    await eventually(30, async () => void (await shell("guest", `curl --silent --max-time 3 ${url}`)));
+  });
+
+  check("cdktf diff app is empty, and a second deploy changes nothing", 6, async () => {
+    const token = "NOMAD_TOKEN=$(terraform -chdir=cdktf.out/stacks/foundation output -raw reader-token)";
+    expect(await type(`${token} npx cdktf diff app --skip-provider-lock`)).toContain("No changes.");
+    expect(await type(`${commands[2]} --yes`)).not.toContain("Apply complete");
+  });
+
+  check("no secret is in a state, and the reader's token cannot read one", 2, async () => {
+    await onLaptop("grep -rq management-token .gvfx/state");
+    await onLaptop("! grep -rqF -e lab-secret -e lab-token .gvfx cdktf.out");
+    const read = async (role: string) =>
+      (
+        await onLaptop(
+          `curl --silent --output /dev/null --write-out '%{http_code}' --cacert "$(find . -name production.ca.pem)" ` +
+            `--header "X-Nomad-Token: $(terraform -chdir=cdktf.out/stacks/foundation output -raw ${role}-token)" ` +
+            `'https://${environment.nodes[0].tailnetAddress}:4646/v1/var/secrets/app/trading?namespace=gvfx'`,
+        )
+      ).output;
+    expect([await read("operator"), await read("reader")]).toEqual(["200", "403"]);
+  });
+
+  step("data move, from a legacy host on its macOS code path", 12, async () => {
+    expect((await inMachine("legacy", "runuser", "-l", "trader", "-c", "uname")).output).toContain("Darwin");
+    await type(`${GVFX} data move`);
+    await ticks().expectOneWorker("legacy");
+    await onLaptop(`${GVFX} data backfill --gold --fresh`, { accept: [0, 1] });
+    await onLaptop(`${GVFX} data coverage --gold --wait 4m`);
+  });
+
+  for (const [command, state, side] of [
+    ["run", "done", "nomad"],
+    ["roll-back", "back", "legacy"],
+    ["run", "done", "nomad"],
+  ] as const)
+    step(`cutover ${command} leaves one worker, on ${side}`, 12, async () => {
+      await type(`${GVFX} cutover ${command}`);
+      expect(await readCutoverState()).toBe(state);
+      await ticks().expectOneWorker(side);
+    });
+
+  for (const node of [...NODES].reverse())
+    step(`${node} is killed with both of its servers, and returns`, 12, async () => {
+      const before = (await ticks().read()).at(-1)!.node;
+      const killedAt = ticks().clock.now();
+      await gvfxLab("break", "kill", node);
+      await ticks().expectOneWorker("nomad", node);
+      const stretches = (await ticks().read(node)).filter(({ to }) => to > killedAt);
+      const pause = Math.max(0, ...stretches.slice(1).map(({ from }, index) => from - stretches[index].to));
+      log(`  the worker was on ${before}; no worker ran for ${(pause / 1_000).toFixed(1)} s`);
+      await gvfxLab("heal");
+      await awaitHealthy();
+      await ticks().expectOneWorker("nomad");
+    });
+
+  check("two workers ran for 0 ms", 1, async () => {
+    const stretches = await ticks().read();
+    expect(overlapsOf(stretches)).toEqual([]);
+    const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
+    expect(handovers).toEqual(["legacy", "nomad", "legacy", "nomad"]);
+  });
+});

@@ -1,0 +1,7 @@
+# A machine that its operator set up by hand: Consul and Nomad where their packages put them, with units of their own.
+# constructs/lab/existing.ts adds each machine's configuration. Without one, an agent does not start.
+FROM gvfx-lab/tailnet-node:lab
+COPY usr/ /usr/
+RUN mv /usr/local/bin/nomad /usr/local/bin/consul /usr/bin/ \
+ && useradd --system --user-group --home-dir /opt/consul --create-home --shell /usr/sbin/nologin consul \
+ && systemctl enable consul.service nomad.service

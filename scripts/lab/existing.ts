@@ -1,0 +1,82 @@
+/** Gives the lab's existing cluster something to lose: jobs of the operator's own, and a key in Consul. */
+import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
+import { CLIENT } from "../../constructs/lab/members";
+import { containerName } from "../../constructs/lab/names";
+import { Duration } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import { pollUntil } from "../command/poll";
+import { run } from "../systems/run";
+
+export const FOREIGN_KEY = "theirs/greeting";
+/** A path of the host that the job "reports" mounts, and appends to every second. */
+export const FOREIGN_PATH = "/srv/reports";
+/** Both clusters elect a leader once the tailnet has assigned the addresses. */
+const READY_WITHIN = Duration.minutes(3);
+
+/** Both jobs use what the platform's own agent configuration forbids. */
+function foreignJobs(node: string, image: string): Readonly<Record<string, string>> {
+  const onRack = (rack: string): string => `constraint {
+    attribute = "\${meta.rack}"
+    value = "${rack}"
+  }`;
+  return {
+    reports: `job "reports" {
+  ${onRack(node)}
+  group "reports" {
+    volume "shared" {
+      type = "host"
+      source = "${FOREIGN_VOLUME}"
+    }
+    task "write" {
+      driver = "docker"
+      user = "root"
+      config {
+        image = "${image}"
+        entrypoint = ["/bin/sh", "-c", "while :; do date +%s >>/reports/log; sleep 1; done"]
+        volumes = ["${FOREIGN_PATH}:/reports"]
+      }
+    }
+  }
+}`,
+    batch: `job "batch" {
+  ${onRack(CLIENT)}
+  task "sleep" {
+    driver = "raw_exec"
+    config {
+      command = "/bin/sleep"
+      args = ["infinity"]
+    }
+  }
+}`,
+  };
+}
+
+/**
+ * Does this once: after an adoption, Nomad no longer answers without TLS.
+ * @param image any image with a shell that the nodes can pull
+ */
+export async function startForeignWork(env: Environment, consulToken: string, image: string): Promise<string> {
+  const node = env.nodes[1].name;
+  const done = "/var/lib/lab-foreign-work";
+  const script = [
+    `[ ! -e ${done} ] || exit 0`,
+    `CONSUL_HTTP_TOKEN=${consulToken} consul kv put ${FOREIGN_KEY} hello`,
+    ...Object.entries(foreignJobs(node, image)).flatMap(([name, job]) => [
+      `nomad job run -detach - <<'JOB'\n${job}\nJOB`,
+      `nomad job allocs -t '{{range .}}{{.ClientStatus}}{{end}}' ${name} | grep -q running || waiting=yes`,
+    ]),
+    `[ -z "$waiting" ] || { echo "the jobs are not running yet" >&2; exit 1; }`,
+    `touch ${done}`,
+  ].join("\n");
+  const failure = await pollUntil(
+    () =>
+      run("docker", ["exec", "--interactive", containerName(node), "sh", "-e"], { input: script }).then(
+        () => undefined,
+        (error: Error) => error,
+      ),
+    (error) => error === undefined,
+    { ms: READY_WITHIN.milliseconds, everyMs: 3_000 },
+  );
+  if (failure) throw new Error(`${failure.message}\nFix: see npm run gvfx -- lab logs ${node} --unit nomad`);
+  return `reports on ${node}, batch on ${CLIENT}`;
+}
