@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { candidatePolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { mergeModule, PRODUCTION, productionWith, STAGING } from "./stack";
+import { mergeModule, plannedOutputs, PRODUCTION, productionWith, STAGING } from "./stack";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
 
 const OPERATORS_OWN = {
@@ -174,11 +174,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
         ]),
       ),
     });
-    for (const args of [["init"], ["apply", "-auto-approve"]]) {
-      const { status, output } = await folder.run(...args);
-      if (status !== 0) throw new Error(output);
-    }
-    outputs = await folder.outputs();
+    outputs = await plannedOutputs(folder);
   });
   afterAll(() => folder.remove());
 

@@ -3,7 +3,7 @@ import { candidatePolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { interimGrants } from "../../constructs/tailnet/ports";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
-import { COLOCATED, mergeModule, PRODUCTION } from "./stack";
+import { COLOCATED, mergeModule, plannedOutputs, PRODUCTION } from "./stack";
 
 const OPERATOR = "operator@example.com";
 /** A double of the provider's `tailscale_devices`, with the attributes that are read. */
@@ -35,6 +35,7 @@ const REFUSED: Readonly<Record<string, readonly [object, string]>> = {
     { groups: { "group:admins": [OPERATOR, "mum@github"] }, ...grant("group:admins", "*", "tcp:22") },
     "opens tcp:22 on",
   ],
+  "a tag of another device as the source": [grant("tag:nas", "tag:server", "tcp:8300"), "opens tcp:8300 on server-1"],
   "an empty group": [{ groups: { "group:admins": [] }, ...grant("group:admins", "*", "tcp:22") }, "opens tcp:22 on"],
 };
 
@@ -46,6 +47,7 @@ const KEPT: Readonly<Record<string, object>> = {
   "UDP on a TCP port": acl("*:5432", { proto: "udp" }),
   ping: { ...acl("*:*", { proto: "icmp" }), ...grant("*", "*", "icmp:*") },
   "a tag of other devices": acl("tag:nas:*"),
+  "cluster traffic by a tag that only nodes carry": grant("tag:server", "tag:server", "tcp:8300-8302", "tcp:4647"),
   "user to user": grant(OPERATOR, OPERATOR, "*"),
   "what the platform grants anyway": {
     groups: { "group:admins": ["Operator@example.com"] },
@@ -106,11 +108,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
       module: modules,
       output: Object.fromEntries(Object.keys(modules).map((name) => [name, { value: `\${module.${name}}` }])),
     });
-    for (const args of [["init"], ["apply", "-auto-approve"]]) {
-      const { status, output } = await folder.run(...args);
-      if (status !== 0) throw new Error(output);
-    }
-    results = (await folder.outputs()) as Record<string, Result>;
+    results = (await plannedOutputs(folder)) as Record<string, Result>;
   });
   afterAll(() => folder.remove());
 

@@ -8,6 +8,7 @@ import { WitnessDevice } from "../../constructs/tailnet/witness-device";
 import { parseEnvironment } from "../../environments/parse";
 import { production, staging } from "../../environments/example";
 import type { EnvironmentInput } from "../../environments/schema";
+import type { TerraformFolder } from "../systems/terraform/terraform";
 import { colocated } from "../environments/colocated";
 
 export function tailnetEnvironment(input: EnvironmentInput): TailnetEnvironment {
@@ -74,6 +75,19 @@ export function mergeModule(environment: TailnetEnvironment): unknown {
       lapsing: { value: "${local.tailnet_lapsing_rules}" },
     },
   };
+}
+
+/** Outputs of a configuration without resources. A plan knows them all, and an apply would evaluate them once more. */
+export async function plannedOutputs(folder: TerraformFolder): Promise<Record<string, unknown>> {
+  let shown = "";
+  for (const args of [["init"], ["plan", "-out=plan"], ["show", "-json", "plan"]]) {
+    const { status, stdout, output } = await folder.run(...args);
+    if (status !== 0) throw new Error(output);
+    shown = stdout;
+  }
+  const { outputs } = (JSON.parse(shown) as { planned_values: { outputs: Record<string, { value: unknown }> } })
+    .planned_values;
+  return Object.fromEntries(Object.entries(outputs).map(([name, { value }]) => [name, value]));
 }
 
 /** The only resource or data source of a type. */

@@ -16,6 +16,8 @@ export const LOCAL = {
   policy: "tailnet_policy",
   /** The three nodes, with the addresses, tags and owner that their devices have now. */
   nodes: "tailnet_nodes",
+  /** IPv4 addresses of the devices that carry each of the operator's own tags. */
+  carriers: "tailnet_carriers",
   /** Which of the nodes' addresses each IP set holds. */
   ipSets: "tailnet_ip_sets",
   /** The operator's ACLs and grants in one shape. */

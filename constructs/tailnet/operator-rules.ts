@@ -9,6 +9,7 @@ import {
   listSection,
   local,
   lowerKeys,
+  ours,
   overlaps,
   portRanges,
   type Locals,
@@ -50,9 +51,10 @@ const OPERATOR_RULES = `concat(
   )} if !grant.ours]
 )`;
 
-/** A group as its members, a host as its address, anything else as itself. */
+/** A group as its members, a tag of the operator's as its devices, a host as its address, anything else as itself. */
 const expanded = (name: string): string => `try(
   [for member in ${local("merged")}.groups[${name}] : lower(member)],
+  ${local("carriers")}[${name}],
   [trimsuffix(try(${local("sections")}.hosts[trimprefix(${name}, "host:")], lower(${name})), "/32")]
 )`;
 
@@ -107,6 +109,11 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   });
   return {
     nodes,
+    // Tailscale tests the tags that the platform names by themselves, whichever devices carry them.
+    carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
+      tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
+        if contains(${tagsOf("device")}, tag)]
+      if !contains(concat(${ours("tags")}, ${ours("sharedTags")}, ${ours("peers")}), tag)}`),
     ipSets: expression(nodesOfSets(reach)),
     operatorRules: expression(OPERATOR_RULES),
     wideRules: expression(WIDE_RULES),
@@ -131,6 +138,7 @@ function replacementRules(environment: TailnetEnvironment): string[] {
     'In place of allow-all, these "grants" keep each user\'s own devices, and SSH, Nomad and Consul on the nodes, reachable:',
     ...grants.map((grant) => `  ${JSON.stringify(grant)},`),
     "Add a grant for every other machine that is shared, and for autogroup:internet if you use exit nodes. Then deploy again.",
+    "Once foundation is deployed, its own grants replace those above that name addresses: remove them then.",
   ];
 }
 
@@ -161,18 +169,17 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
 
 /** A `check` block's assertion: a warning, since the platform's own paths do not depend on these rules. */
 export function lapsingRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
-  const { tailnet } = environment;
-  const { server } = tailnetTags(environment);
+  const { tailnet, nodes } = environment;
   return {
     condition: expression(`length(${local("lapsingRules")}) == 0`),
     error_message: [
       `Tagging removes the user identity of ${expression(`join(", ", [for node in ${local("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
         "These rules stay in the policy, but no longer match those machines as a user's devices:",
       lines(local("lapsingRules")),
-      "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their tag.",
+      "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
       "Fix: add one for each such service, for example:",
-      `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [server], ip: ["tcp:8080"] })}`,
-      `Before the first deploy, write the nodes' addresses in place of the tag. Tailscale SSH needs an "ssh" rule for the tag; OpenSSH does not.`,
+      `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [nodes[0].tailnetAddress], ip: ["tcp:8080"] })}`,
+      `Tailscale SSH needs an "ssh" rule for ${tailnetTags(environment).server}; OpenSSH does not.`,
     ].join("\n"),
   };
 }

@@ -18,7 +18,7 @@ export interface PolicyFile {
 }
 
 /**
- * Reads JSON with comments and trailing commas (HuJSON).
+ * Reads JSON with comments and trailing commas (HuJSON), and its keys without regard to case.
  * @throws SyntaxError for anything else
  */
 export function parsePolicy(text: string): PolicyFile {
@@ -29,8 +29,15 @@ export function parsePolicy(text: string): PolicyFile {
   );
   return JSON.parse(
     plain.replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])/g, (_all, string: string | undefined) => string ?? ""),
+    (_key, value: unknown) =>
+      typeof value === "object" && value !== null && !Array.isArray(value)
+        ? Object.fromEntries(Object.entries(value).map(([key, item]) => [knownKey(key), item]))
+        : value,
   ) as PolicyFile;
 }
+
+const KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto", "accept", "deny"];
+const knownKey = (key: string): string => KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
 /** What Tailscale answers of a test that fails. */
 export interface FailedTest {
