@@ -7,6 +7,7 @@ import { acceptanceDrillCommands } from "./drill/acceptance/command";
 import { alertsCommand } from "./health/alerts/command";
 import { dataCommand } from "./data/command";
 import { deployCommand } from "./deploy/command";
+import { initCommand } from "./deploy/init/command";
 import { whyCommand } from "./deploy/why/command";
 import { docsCommand, generatedPages, type PageSource } from "./build/docs/command";
 import { diffCommand } from "./deploy/diff/command";
@@ -59,6 +60,7 @@ export function createProgram(environment: () => Environment): Command {
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
   const groups: Readonly<Record<string, readonly Command[]>> = {
     "Get started:": [
+      initCommand(),
       previewCommand(environment),
       doctorCommand(),
       deployCommand(environment, { checkHealth: waitUntilHealthy }),

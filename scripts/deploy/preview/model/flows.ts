@@ -2,7 +2,8 @@
 import { secretPathsFor, SECRETS } from "../../../../contracts/secrets";
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
-import { hasTailnet, legacyHasOwnHost, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
+import { hasTailnet, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
+import { consulServers, legacyHost, vaultServers } from "../../../../constructs/tailnet/selectors";
 import type { Environment } from "../../../../environments/schema";
 import { pluralize } from "../../../command/format";
 import { groupBy } from "../../../command/collections";
@@ -173,21 +174,9 @@ function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
       ports: spec.group.ports.flatMap((p) => (p.static === undefined ? [] : [Number(p.static)])),
     })),
     { to: PARTIES.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
-    {
-      to: PARTIES.consul,
-      tags: [tailnet.consulTag ?? tags.server],
-      ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps],
-    },
-    ...(env.vault ? [{ to: PARTIES.vault, tags: [tailnet.vaultTag], ports: [CLUSTER_PORTS.vault] }] : []),
-    ...(legacy.retired
-      ? []
-      : [
-          {
-            to: PARTIES.legacy,
-            tags: [legacyHasOwnHost(env) ? tags.legacy : tags.app],
-            ports: [...Object.values(legacy.ports)],
-          },
-        ]),
+    { to: PARTIES.consul, tags: consulServers(env), ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps] },
+    ...(env.vault ? [{ to: PARTIES.vault, tags: vaultServers(env), ports: [CLUSTER_PORTS.vault] }] : []),
+    ...(legacy.retired ? [] : [{ to: PARTIES.legacy, tags: legacyHost(env), ports: [...Object.values(legacy.ports)] }]),
   ];
   const people = [
     { id: PARTIES.users, group: tailnet.userGroup },
