@@ -43,8 +43,11 @@ export class TailscaleDenied extends Error {
   }
 }
 
+const tokenSchema = z.object({ access_token: z.string(), scope: z.string().optional() });
+type AccessToken = z.output<typeof tokenSchema>;
+
 export class TailscaleClient {
-  private authorization: Promise<string> | undefined;
+  private token: Promise<AccessToken> | undefined;
 
   /** @param tailnet name as the admin console shows it */
   constructor(
@@ -97,6 +100,24 @@ export class TailscaleClient {
     return Object.fromEntries(Object.entries(domains).map(([domain, resolvers]) => [domain, resolvers ?? []]));
   }
 
+  /** The OAuth client's scopes; undefined for an API key. */
+  async scopes(): Promise<string[] | undefined> {
+    if ("apiKey" in this.credentials) return undefined;
+    return (await this.accessToken()).scope?.match(/\S+/g) ?? [];
+  }
+
+  /** Whether the OAuth client may act with a tag: otherwise it gets no token that is narrowed to it. */
+  async hasTag(tag: string): Promise<boolean> {
+    await this.accessToken();
+    try {
+      await this.requestToken({ tags: tag });
+      return true;
+    } catch (error) {
+      if (error instanceof TailscaleDenied) return false;
+      throw error;
+    }
+  }
+
   private async get(path: string, what: string): Promise<unknown> {
     const response = await this.send(path, { headers: { accept: "application/json" } });
     // 404: Tailscale hides a tailnet from clients that may not see it.
@@ -106,8 +127,7 @@ export class TailscaleClient {
   }
 
   private async send(path: string, options: RequestOptions): Promise<HttpResponse> {
-    this.authorization ??= this.authorize();
-    const headers = { ...options.headers, authorization: await this.authorization };
+    const headers = { ...options.headers, authorization: `Bearer ${(await this.accessToken()).access_token}` };
     return request(`${this.base}/api/v2/tailnet/${encodeURIComponent(this.tailnet)}/${path}`, {
       ...this.transport,
       ...options,
@@ -115,12 +135,17 @@ export class TailscaleClient {
     });
   }
 
-  private async authorize(): Promise<string> {
-    if ("apiKey" in this.credentials) return `Bearer ${this.credentials.apiKey}`;
+  private accessToken(): Promise<AccessToken> {
+    return (this.token ??= this.requestToken());
+  }
+
+  private async requestToken(narrowing: Readonly<Record<string, string>> = {}): Promise<AccessToken> {
+    if ("apiKey" in this.credentials) return { access_token: this.credentials.apiKey };
     const form = new URLSearchParams({
       client_id: this.credentials.clientId,
       client_secret: this.credentials.clientSecret,
       grant_type: "client_credentials",
+      ...narrowing,
     });
     const response = await request(`${this.base}/api/v2/oauth/token`, {
       ...this.transport,
@@ -131,6 +156,6 @@ export class TailscaleClient {
     if (response.status === 400 || response.status === 401 || response.status === 403)
       throw new TailscaleDenied(response.status, "the OAuth client");
     if (response.status !== 200) throw new UnexpectedResponse(response.status, "Tailscale's OAuth service");
-    return `Bearer ${z.object({ access_token: z.string() }).parse(json(response, "Tailscale's OAuth service")).access_token}`;
+    return tokenSchema.parse(json(response, "Tailscale's OAuth service"));
   }
 }

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { onTailnet } from "../../../constructs/tailnet/policy";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { allChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
@@ -67,7 +68,11 @@ beforeAll(async () => {
   const vultrDouble = await start((request) => vultr(states.vultr)(request), false);
   resolver = await startResolver(0);
   const host = new URL(registryDouble.url).host;
-  env = doubledEnvironment({ consul: consulDouble.url, vault: vaultDouble.url, registry: host, files });
+  const doubled = onTailnet(
+    doubledEnvironment({ consul: consulDouble.url, vault: vaultDouble.url, registry: host, files }),
+  );
+  env = { ...doubled, tailnet: { ...doubled.tailnet, oauthClientTag: "tag:automation" } };
+  for (const binary of ["terraform", "tofu"]) network.install(binary, `echo '{"terraform_version": "1.11.0"}'`);
   apis = { tailscale: tailscaleDouble.url, vultr: vultrDouble.url };
   routes = { "100.100.100.100 53": resolver.port };
   for (const server of env.consul.servers)
@@ -201,9 +206,11 @@ describe("everything as the environment says", () => {
       environment: "production",
       verdict: "pass",
       status: 0,
-      counts: { fail: 0, inconclusive: 0, pass: allChecks(env).length },
+      counts: { fail: 0, inconclusive: 0, pass: allChecks(env, { forDeploy: true }).length },
     });
-    expect(report.checks.map((check) => check.id)).toEqual(allChecks(env).map((check) => check.id));
+    expect(report.checks.map((check) => check.id)).toEqual(
+      allChecks(env, { forDeploy: true }).map((check) => check.id),
+    );
     // The file that timed the disk is gone.
     expect(execFileSync("find", [files, "-name", ".gvfx-doctor*"], { encoding: "utf8" })).toBe("");
   });
@@ -212,7 +219,7 @@ describe("everything as the environment says", () => {
     nodes();
     const { text, status } = await run();
     const lines = text.split("\n");
-    for (const { title, target } of allChecks(env)) {
+    for (const { title, target } of allChecks(env, { forDeploy: true })) {
       const from = lines.indexOf(target);
       expect(from).toBeGreaterThan(0);
       expect(lines.slice(from).find((line) => line.startsWith("  ✓ pass") && line.includes(title))).toBeDefined();
@@ -275,11 +282,23 @@ test("status 3 without credentials: what needs them is inconclusive, names the v
   expect(report.counts.fail).toBe(0);
   const unseen = report.checks.filter((check) => check.verdict === "inconclusive");
   expect(unseen.map((check) => check.id)).toEqual(
-    [...allChecks(env)]
+    [...allChecks(env, { forDeploy: true })]
       .filter((check) => check.needs.some((need) => /TOKEN|KEY|PASSWORD/.test(need)))
       .map((check) => check.id),
   );
   for (const check of unseen) expect(check.mend).toMatch(/export [A-Z_]+=/);
+});
+
+test("OpenTofu and a docker login will do", async () => {
+  nodes();
+  const auth = Buffer.from(`${REGISTRY_USER}:${SECRETS.registry}`).toString("base64");
+  place("/docker/config.json", JSON.stringify({ auths: { [env.images.registry.host]: { auth } } }), 0o600);
+  const { REGISTRY_USERNAME: _user, REGISTRY_PASSWORD: _password, ...rest } = credentials();
+  const report = await json({
+    variables: { ...rest, DOCKER_CONFIG: `${files}/docker`, TERRAFORM_BINARY_NAME: "tofu" },
+  });
+  expect(notPassed(report)).toEqual([]);
+  expect(report.checks).toContainEqual(expect.objectContaining({ id: "here.terraform", detail: "tofu 1.11.0" }));
 });
 
 describe("nodes that cannot be logged in to", () => {
@@ -294,7 +313,7 @@ describe("nodes that cannot be logged in to", () => {
     expect(ssh.mend).toContain("cat /etc/ssh/ssh_host_ecdsa_key.pub");
     expect(rest.length).toBeGreaterThan(10);
     expect(new Set(rest.map((check) => check.verdict))).toEqual(new Set(["inconclusive"]));
-    expect(notPassed(report).filter((line) => !line.startsWith("server-1."))).toEqual([]);
+    expect(notPassed(report).filter((line) => !/^(server-1|tailnet\.ssh)\b/.test(line))).toEqual([]);
     expect(report.status).toBe(1);
   });
 
@@ -303,6 +322,8 @@ describe("nodes that cannot be logged in to", () => {
     const { text, status } = await run();
     expectTranscript("doctor", [], { written: text, status }, [
       [files, "‹files›"],
+      // The doubled nodes show the host keys of the machine that runs the test.
+      [/, before the others/g, ""],
       [/\b[\d.]+ ms\b/g, "‹n› ms"],
       [/\b[\d.]+ GiB are free\b/g, "‹n› GiB are free"],
       [/\b20\d\d-\d\d-\d\d\b/g, "‹day›"],

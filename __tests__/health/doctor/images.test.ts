@@ -51,7 +51,11 @@ test.each<[string, string, Respond]>([
   ["a rate limit", "inconclusive", () => ({ status: 429 })],
 ])("%s: %s", async (_, verdict, respond) => expect(await check(respond)).toBe(verdict));
 
-test("an unpinned image never passes, and fails when its repository was removed", async () => {
-  expect(await check(() => ({ body: { tags: [] } }), null)).toBe("inconclusive");
+test("an unpinned image passes only when the registry has the tag that the deploy pins", async () => {
+  const tagged: Respond = (request) =>
+    request.path.endsWith("/manifests/lts") ? index("amd64")(request) : { status: 404 };
+  expect(await check(tagged, null)).toBe("pass");
+  expect(await check(index("arm64"), null)).toBe("fail");
+  expect(await check(() => ({ status: 404 }), null)).toBe("fail");
   expect(await check(removed, null)).toBe("fail");
 });

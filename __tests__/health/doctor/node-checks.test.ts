@@ -11,8 +11,8 @@ import {
   agentCertificateOutcome,
   certificateOutcome,
   gossipKeyOutcome,
-  registryCredentialsOutcome,
 } from "../../../scripts/health/doctor/checks/node-files";
+import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import {
   clockCheck,
   dockerOutcome,
@@ -223,17 +223,19 @@ describe("files that the operator places", () => {
     ["without an entry", {}, false, "fail"],
     ["absent", "absent", undefined, "fail"],
     ["not readable", {}, undefined, "inconclusive"],
-  ] as const)("registry credentials, %s", (_what, file, registryListed, expected) => {
-    expect(verdict(registryCredentialsOutcome(env, dataNode, withFile(registryFile, file, { registryListed })))).toBe(
+  ] as const)("registry credentials, %s", (_what, file, listed, expected) => {
+    const dockerConfig = listed === undefined ? undefined : listed ? goodFacts.dockerConfig : {};
+    expect(verdict(registryCredentialsOutcome(env, dataNode, withFile(registryFile, file, { dockerConfig })))).toBe(
       expected,
     );
   });
 
   test.each([
-    ["/usr/local/bin/docker-credential-ecr-login", "pass"],
-    ["", "fail"],
-    [undefined, "fail"],
-  ])("credential helper %p: %s", (credentialHelper, expected) => {
+    ["answers", "pass"],
+    ["fails", "fail"],
+    ["absent", "fail"],
+  ] as const)("credential helper that %s: %s", (state, expected) => {
+    const credentialHelpers = new Map([["ecr-login", state]]);
     const helped = {
       ...env,
       images: {
@@ -244,7 +246,7 @@ describe("files that the operator places", () => {
         },
       },
     };
-    expect(verdict(registryCredentialsOutcome(helped, dataNode, facts({ credentialHelper })))).toBe(expected);
+    expect(verdict(registryCredentialsOutcome(helped, dataNode, facts({ credentialHelpers })))).toBe(expected);
   });
 
   const now = new Date("2026-01-01T00:00:00Z");

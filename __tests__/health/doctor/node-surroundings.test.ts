@@ -170,13 +170,15 @@ describe("network", () => {
     );
   });
 
-  test("a key that ends fails, however far away the end is", () => {
+  test("a key that ends fails once foundation has been deployed, however far away the end is", () => {
     const self = goodFacts.tailscale?.self;
     const ending = facts({
       tailscale: { version: "1.90.6", self: self && { ...self, keyExpiry: new Date("2099-01-01T00:00:00Z") } },
     });
     expect(verdict(keyExpiryOutcome(dataNode, goodFacts))).toBe("pass");
-    expect(keyExpiryOutcome(dataNode, ending)).toMatchObject({
+    expect(verdict(keyExpiryOutcome(dataNode, ending))).toBe("pass");
+    expect(verdict(keyExpiryOutcome({ ...dataNode, tailnetName: undefined }, ending))).toBe("fail");
+    expect(keyExpiryOutcome(dataNode, { ...ending, marked: true })).toMatchObject({
       verdict: "fail",
       mend: expect.stringContaining("Disable key expiry"),
     });

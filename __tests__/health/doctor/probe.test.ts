@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { fingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
 import { PROBE_BODY } from "../../../scripts/health/doctor/probe/body";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
-import { parseFacts, UnreadableFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import { UnreadableFacts } from "../../../scripts/health/doctor/probe/lines";
+import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { probedNodes, probePlan, type ProbePlan, type ProbedNode } from "../../../scripts/health/doctor/probe/plan";
 import { clockSample, probeNode } from "../../../scripts/health/doctor/probe/probe";
 import { BEGIN, END, probeScript, SYNC_SAMPLES } from "../../../scripts/health/doctor/probe/script";
@@ -74,8 +75,9 @@ test("says what the node is", async () => {
     address: "127.0.0.53",
     port: 53,
     program: "systemd-resolve",
+    pid: 500,
   });
-  expect(facts.listeners).toContainEqual({ protocol: "tcp", address: "*", port: 22, program: "sshd" });
+  expect(facts.listeners).toContainEqual({ protocol: "tcp", address: "*", port: 22, program: "sshd", pid: 700 });
 });
 
 test("a container keeps no clock of its own, so nothing is said of one", async () => {
@@ -191,7 +193,10 @@ test("looks at files by mode and owner, and lets no secret out", async () => {
     size: 45,
   });
   expect(facts.files.get(env.consul.caFile)).toEqual({ state: "absent" });
-  expect(facts).toMatchObject({ gossipKeyBytes: 32, registryListed: true });
+  expect(facts).toMatchObject({
+    gossipKeyBytes: 32,
+    dockerConfig: { auths: { [env.images.registry.host]: { auth: "x" } } },
+  });
   expect(lines.join("\n")).not.toContain(key);
   expect(lines.join("\n")).not.toContain("cGxhbnRlZA");
 });

@@ -1,9 +1,9 @@
 /** Checks of the tailnet, against a double of Tailscale's API. */
 import { tailnetChecks } from "../../../scripts/health/doctor/checks/tailnet";
-import { hasTailnet, tailnetPolicy, tailnetTags, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
+import { appNodeTags, hasTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
 import { allChecks } from "../../../scripts/health/doctor/command";
 import type { TailscaleCredentials } from "../../../scripts/systems/tailscale";
-import { candidatePolicy } from "../../../scripts/health/doctor/policy-candidate";
+import { candidatePolicy } from "../../../constructs/tailnet/candidate";
 import { productionEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
@@ -87,9 +87,13 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
     /Machines/,
   ],
   [
-    "a node whose key ends",
+    "a node whose key ends although foundation has tagged it",
     (s) => {
-      Object.assign(find(s, "server-1"), { keyExpiryDisabled: false, expires: "2027-05-01T00:00:00Z" });
+      Object.assign(find(s, "server-1"), {
+        keyExpiryDisabled: false,
+        expires: "2099-05-01T00:00:00Z",
+        tags: appNodeTags(tailnetEnv, env.nodes[0]),
+      });
     },
     "server-1.key",
     "fail",
@@ -207,7 +211,7 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
     },
     "server-1.device",
     "inconclusive",
-    /devices:core:read/,
+    /devices:core/,
   ],
   [
     "a scope that is missing",
@@ -216,7 +220,7 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
     },
     "policy",
     "inconclusive",
-    /policy_file:read/,
+    /policy_file/,
   ],
   [
     "a scope that is missing",
@@ -225,7 +229,7 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
     },
     "split-dns",
     "inconclusive",
-    /dns:read/,
+    / dns/,
   ],
 ];
 
@@ -296,58 +300,16 @@ test("an environment without a tailnet has none of these checks", () => {
   expect(allChecks(lab).filter((c) => c.target === "Tailnet" || c.id.endsWith("key-expiry"))).toEqual([]);
 });
 
-describe("the policy that is validated", () => {
-  const tags = tailnetTags(tailnetEnv);
-  const theirs = { src: ["group:family"], dst: ["tag:media"], ip: ["tcp:443"] };
-  const stale = { src: ["group:old"], dst: [tags.app], ip: ["*"] };
-  const live = {
-    Groups: { "group:family": ["a@example.com"] },
-    TagOwners: { "tag:media": ["autogroup:admin"], [tags.app]: ["group:old"] },
-    grants: [theirs, stale],
-    acls: [{ action: "accept", src: ["autogroup:member"], dst: ["tag:media:*"] }],
-    tests: [
-      { src: "group:family", accept: ["tag:media:443"] },
-      { src: tags.app, accept: ["tag:media:443"] },
-      { src: "group:family", accept: [`${tags.app}:22`] },
-    ],
-    ssh: [{ action: "check" }],
-  };
-  const candidate = candidatePolicy(tailnetEnv, live);
-  const ours = tailnetPolicy(tailnetEnv);
-
-  test("keeps what is not the platform's, with section names in any case", () => {
-    expect(candidate).toMatchObject({
-      acls: live.acls,
-      ssh: live.ssh,
-      groups: { "group:family": ["a@example.com"] },
-      tagOwners: { "tag:media": ["autogroup:admin"] },
-    });
-    expect(candidate.grants).toContainEqual(theirs);
-    expect(candidate.tests).toContainEqual(live.tests[0]);
-    expect(Object.keys(candidate).sort()).toEqual(["acls", "grants", "groups", "ssh", "tagOwners", "tests"]);
-  });
-
-  test("has every rule of the platform, in place of former ones of its own", () => {
-    const grants = candidate.grants as unknown[];
-    expect(grants).toHaveLength(1 + ours.grants.length);
-    expect(grants).not.toContainEqual(stale);
-    expect(JSON.stringify(grants)).not.toContain("purpose");
-    expect(candidate.tests).toEqual([live.tests[0], ...ours.tests]);
-    expect(candidate.tagOwners).toMatchObject(ours.tagOwners);
-    expect(candidate.groups).toMatchObject(ours.groups);
-  });
-
-  test("is what Tailscale is asked about", async () => {
-    state.policy = live;
-    await check("policy");
-    const posted = double.requests.find(({ path }) => path.endsWith("acl/validate"));
-    expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidate)));
-  });
+test("Tailscale validates the live policy merged with the platform's", async () => {
+  state.policy = { Groups: { "group:family": ["a@example.com"] }, grants: [] };
+  await check("policy");
+  const posted = double.requests.find(({ path }) => path.endsWith("acl/validate"));
+  expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, state.policy))));
 });
 
-test("headscale is asked for devices alone: it tries no policy, and has split DNS in its configuration", () => {
+test("headscale has split DNS in its configuration, and is not asked for it", () => {
   const own = { ...tailnetEnv, tailnet: { ...tailnetEnv.tailnet, controlServer: "https://headscale.example.com" } };
   const ids = (env: typeof tailnetEnv) => tailnetChecks(env).map(({ id }) => id);
-  expect(ids(tailnetEnv).filter((id) => !ids(own).includes(id))).toEqual(["tailnet.policy", "tailnet.split-dns"]);
+  expect(ids(tailnetEnv).filter((id) => !ids(own).includes(id))).toEqual(["tailnet.split-dns"]);
   expect(tailnetChecks(own)[0].needs).toContain("https://headscale.example.com");
 });

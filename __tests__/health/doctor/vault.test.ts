@@ -137,6 +137,15 @@ const DEFECTS: readonly (readonly [string, (s: VaultState) => void, string, stri
     /vault\.kvMount/,
   ],
   [
+    "a KV mount that foundation did not create",
+    (s) => {
+      s.mounts["gvfx/"] = { type: "kv", options: { version: "2" }, description: "" };
+    },
+    "mount",
+    "fail",
+    /vault\.existingKvMount/,
+  ],
+  [
     "a mount of KV version 1",
     (s) => {
       s.mounts["gvfx/"] = { type: "kv", options: { version: "1" } };
@@ -180,14 +189,14 @@ test.each<[string, (s: VaultState) => void, string]>([
   [
     "foundation's own mount",
     (s) => {
-      s.mounts["gvfx/"] = { type: "kv", options: { version: "2" } };
+      s.mounts["gvfx/"] = { type: "kv", options: { version: "2" }, description: "Secrets of tv-goldviewfx" };
     },
     "mount",
   ],
   [
     "foundation's own login",
     (s) => {
-      s.logins["jwt-nomad/"] = { type: "jwt", options: null };
+      s.logins["jwt-nomad/"] = { type: "jwt", options: null, description: "Workload identities of Nomad" };
     },
     "login",
   ],
@@ -234,8 +243,8 @@ test("a standby is a server that works", () => {
 });
 
 test("what may not be listed is not free", () => {
-  expect(mountOutcome("gvfx", undefined).verdict).toBe("inconclusive");
-  expect(loginOutcome("jwt-nomad", undefined).verdict).toBe("inconclusive");
+  expect(mountOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
+  expect(loginOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
 
 test("a server's health is asked without the token", async () => {

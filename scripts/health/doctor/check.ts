@@ -13,6 +13,11 @@ export interface Check {
   run(context: DoctorContext): Promise<Outcome>;
 }
 
+export interface CheckScope {
+  /** Adds what only a deploy needs: its tools, its rights in the tailnet and the adoption. @default false */
+  readonly forDeploy?: boolean;
+}
+
 /** Something that cannot be checked from here. The report lists it as not checked. */
 export interface NotChecked {
   readonly title: string;

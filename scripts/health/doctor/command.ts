@@ -8,7 +8,7 @@ import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { verdictOf } from "../acceptance/result";
-import type { Check } from "./check";
+import type { Check, CheckScope } from "./check";
 import { fail } from "../../command/outcome";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
@@ -42,16 +42,16 @@ export interface DoctorDependencies extends CommandIo {
 }
 
 /** Every check that the environment calls for. */
-export function allChecks(env: Environment): Check[] {
+export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
   return [
     ...nodeChecks(env),
     ...consulChecks(env),
     ...vaultChecks(env),
     ...registryChecks(env),
     ...imageChecks(env),
-    ...tailnetChecks(env),
+    ...tailnetChecks(env, scope),
     ...vultrChecks(env),
-    ...hereChecks(env),
+    ...hereChecks(env, scope),
   ];
 }
 
@@ -92,7 +92,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
         const credentials = connection.credentials();
         const left = toFillIn(env);
         const nowhere = leadsNowhere(left);
-        const checks = nowhere ? unfilled(env, left) : allChecks(env);
+        const checks = nowhere ? unfilled(env, left) : allChecks(env, { forDeploy: true });
         const run = bounded(limit, signal);
         try {
           const progress = terminal && !json ? await terminalProgress(checks) : NO_PROGRESS;
@@ -121,10 +121,10 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
 const HELP = `
 Reads these environment variables. Checks that need a missing one are inconclusive:
   CONSUL_HTTP_TOKEN, CONSUL_CACERT (PEM file)
-  VAULT_TOKEN, VAULT_CACERT (PEM file)
-  REGISTRY_USERNAME, REGISTRY_PASSWORD, REGISTRY_CACERT (PEM file)
+  VAULT_TOKEN, VAULT_CACERT (PEM file), where the environment has a Vault
+  REGISTRY_USERNAME and REGISTRY_PASSWORD (default: your docker login), REGISTRY_CACERT (PEM file)
   TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET
-  VULTR_API_KEY
+  VULTR_API_KEY, where Vultr creates the witness
 Nodes are reached by ssh with your own keys and agent. On each node, a file of 400 KiB
 is written and removed to time the disk; nothing else is changed.
 

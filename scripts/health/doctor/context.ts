@@ -1,11 +1,16 @@
 /** What checks look through: one client a service, one look a node, shared by every check of it. */
 import type { Credentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
-import { RegistryClient, registryName } from "../../systems/registry";
+import { readDockerLogin } from "../../systems/docker-config";
+import { RegistryClient, registryName, type RegistryCredentials } from "../../systems/registry";
+import { openRegistry } from "../../systems/registry-access";
+import { runScript, type SshTarget } from "../../systems/ssh";
 import { TAILSCALE_API, TailscaleClient, type TailnetDevice } from "../../systems/tailscale";
 import { VaultClient } from "../../systems/vault";
 import { VULTR_API, VultrClient } from "../../systems/vultr";
 import type { Environment } from "../../../environments/schema";
+import type { Variables } from "../../command/io";
+import { readConsulAgent, type ConsulAgent } from "./existing-consul/agent";
 import type { NodeFacts } from "./probe/facts";
 import { probePlan, type ProbedNode } from "./probe/plan";
 import { probeNode } from "./probe/probe";
@@ -25,13 +30,19 @@ export interface DoctorContext {
   /** The Vault server at one of `vault.servers`, or at `vault.address`. */
   vault(server?: string): VaultClient;
   readonly registry: RegistryClient;
-  /** Any registry. Only the environment's own gets the credentials. */
+  /** Whether the operator has a login for `registry`. */
+  hasRegistryLogin(): Promise<boolean>;
+  /** Any registry, with the operator's login for it. */
   registryAt(host: string): RegistryClient;
   readonly vultr: VultrClient;
   /** Undefined without credentials. */
   readonly tailscale: TailscaleClient | undefined;
   devices(tailscale: TailscaleClient): Promise<TailnetDevice[]>;
   facts(node: ProbedNode): Promise<NodeFacts>;
+  consulAgent(node: ProbedNode): Promise<ConsulAgent>;
+  sshTarget(node: ProbedNode): SshTarget;
+  /** For the programs that checks start. */
+  readonly programOptions: { readonly signal: AbortSignal; readonly variables?: Variables };
 }
 
 export interface ContextOptions {
@@ -39,7 +50,7 @@ export interface ContextOptions {
   readonly signal: AbortSignal;
   /** @default the services' own */
   readonly apis?: ApiAddresses;
-  /** Environment of the ssh program. @default that of this process */
+  /** Environment of ssh, Terraform and credential helpers. @default that of this process */
   readonly sshVariables?: Readonly<Record<string, string | undefined>>;
   /** File of the key to log in to nodes with, the only one that is tried. @default what the operator's ssh finds */
   readonly identityFile?: string;
@@ -52,13 +63,21 @@ export function createContext(
   credentials: Credentials,
   { signal, apis = API_ADDRESSES, sshVariables, identityFile, reach = (address) => address }: ContextOptions,
 ): DoctorContext {
-  const looks = new Map<string, Promise<NodeFacts>>();
+  const programOptions = { signal, ...(sshVariables ? { variables: sshVariables } : {}) };
+  const sshTarget = (node: ProbedNode): SshTarget => ({
+    ...node,
+    ...(identityFile === undefined ? {} : { identityFile }),
+  });
+  const facts = oncePerNode((node) => probeNode(sshTarget(node), probePlan(env, node), programOptions));
+  let login: Promise<RegistryCredentials | undefined> | undefined;
+  const registryLogin = async (): Promise<RegistryCredentials | undefined> =>
+    credentials.registry ?? (await (login ??= readDockerLogin(env.images.registry.host, sshVariables ?? {})));
   let devices: Promise<TailnetDevice[]> | undefined;
   const { tailnet } = env;
   const registry = new RegistryClient(
     reach(env.images.registry.host),
     { signal, ca: credentials.registryCa },
-    credentials.registry,
+    credentials.registry ?? registryLogin,
   );
   return {
     env,
@@ -66,24 +85,37 @@ export function createContext(
     consul: new ConsulClient(env.consul.address, { signal, ca: credentials.consulCa }, credentials.consulToken),
     vault: (server) => vaultAt(env, credentials, { signal, reach }, server),
     registry,
+    hasRegistryLogin: async () => (await registryLogin()) !== undefined,
     registryAt: (host) =>
-      host === registryName(env.images.registry.host) ? registry : new RegistryClient(host, { signal }),
+      host === registryName(env.images.registry.host)
+        ? registry
+        : openRegistry(env, credentials, sshVariables ?? {}, host, { signal }),
     vultr: new VultrClient(credentials.vultrKey, { signal }, apis.vultr),
     tailscale:
       tailnet.enabled && credentials.tailscale
         ? new TailscaleClient(tailnet.name, credentials.tailscale, { signal }, tailnet.controlServer ?? apis.tailscale)
         : undefined,
     devices: (tailscale) => (devices ??= tailscale.devices()),
-    facts: (node) => {
-      const look =
-        looks.get(node.name) ??
-        probeNode({ ...node, ...(identityFile === undefined ? {} : { identityFile }) }, probePlan(env, node), {
-          signal,
-          ...(sshVariables ? { variables: sshVariables } : {}),
-        });
-      looks.set(node.name, look);
-      return look;
-    },
+    facts,
+    consulAgent: oncePerNode(async (node) =>
+      readConsulAgent((script) => runScript(sshTarget(node), script, programOptions), {
+        node,
+        domain: env.consul.domain,
+        listeners: (await facts(node)).listeners ?? [],
+        token: credentials.consulToken,
+      }),
+    ),
+    sshTarget,
+    programOptions,
+  };
+}
+
+function oncePerNode<Result>(read: (node: ProbedNode) => Promise<Result>): (node: ProbedNode) => Promise<Result> {
+  const results = new Map<string, Promise<Result>>();
+  return (node) => {
+    const result = results.get(node.name) ?? read(node);
+    results.set(node.name, result);
+    return result;
   };
 }
 
@@ -93,6 +125,7 @@ function vaultAt(
   { signal, reach }: Required<Pick<ContextOptions, "signal" | "reach">>,
   server?: string,
 ): VaultClient {
+  if (!env.vault) throw new Error(`${env.name} has no Vault`);
   const address = new URL(env.vault.address);
   const named = /[a-z]/i.test(address.hostname);
   const serverName = server !== undefined && named ? address.hostname : undefined;
@@ -102,5 +135,6 @@ function vaultAt(
     address.href,
     { signal, ca: credentials.vaultCa, ...(serverName ? { serverName } : {}) },
     credentials.vaultToken,
+    env.vault.namespace ?? credentials.vaultNamespace,
   );
 }

@@ -1,32 +1,36 @@
 /** What nobody can see from the operator's machine before a deploy, said aloud. */
 import { nomadApiName } from "../../../contracts/identity";
 import { CLUSTER_PORTS } from "../../../contracts/services";
-import type { Environment } from "../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import type { NotChecked } from "./check";
 
-export function notChecked({
-  name: environment,
-  consul,
-  vault,
-  vultr,
-  tailnet,
-  nodes,
-  legacy,
-}: Environment): NotChecked[] {
+export function notChecked(env: Environment): NotChecked[] {
+  const { name: environment, consul, vault, vultr, tailnet, nodes, witness, legacy } = env;
   const name = nomadApiName(consul.domain);
-  const servers = [...new Set([...consul.servers, ...vault.servers])];
+  const machines = [...nodes, witness];
+  const servers = [...new Set([...consul.servers, ...(vault?.servers ?? [])])].filter(
+    (address) => !machines.some(({ tailnetAddress }) => tailnetAddress === address),
+  );
   return [
-    {
-      title: `names below .${consul.domain} on the servers of Consul and Vault`,
-      why: "they fetch Nomad's signing keys by such a name, and this machine does not log in to them",
-      how: `after the first deploy, on ${servers.join(", ")}: getent hosts ${name}; without an answer, add a forward zone for ${consul.domain} to ${nodes.map((node) => node.tailnetAddress).join(", ")} to their resolver, or accept the tailnet's DNS (tailscale set --accept-dns)`,
-    },
-    {
-      title: `UDP ${CLUSTER_PORTS.consulSerfLan} between the nodes and Consul's servers`,
-      why: "nothing answers there before an agent with the gossip key asks",
-      how: `after the first deploy, on a node: consul members shows each node as alive, and consul rtt gives times`,
-    },
+    ...(servers.length === 0
+      ? []
+      : [
+          {
+            title: `names below .${consul.domain} on the servers of Consul${vault ? " and Vault" : ""}`,
+            why: "they fetch Nomad's signing keys by such a name, and this machine does not log in to them",
+            how: `after the first deploy, on ${servers.join(", ")}: getent hosts ${name}; without an answer, add a forward zone for ${consul.domain} to ${nodes.map((node) => node.tailnetAddress).join(", ")} to their resolver, or accept the tailnet's DNS (tailscale set --accept-dns)`,
+          },
+        ]),
+    ...(machines.every((machine) => hasExistingConsul(env, machine.name))
+      ? []
+      : [
+          {
+            title: `UDP ${CLUSTER_PORTS.consulSerfLan} between the nodes and Consul's servers`,
+            why: "nothing answers there before an agent with the gossip key asks",
+            how: `after the first deploy, on a node: consul members shows each node as alive, and consul rtt gives times`,
+          },
+        ]),
     ...(legacy.retired
       ? []
       : [

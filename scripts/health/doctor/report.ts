@@ -31,9 +31,16 @@ function targetLines(results: readonly Result[], width: number): string[] {
   return results.flatMap((result, i) => {
     const { check, outcome } = result;
     const mend = mendOf(result);
-    const line = `  ${formatVerdict(outcome.verdict)}  ${check.title.padEnd(width)}  ${outcome.detail}`;
-    return mend !== undefined && mend !== mendOf(results[i + 1]) ? [line, `      mend: ${mend}`] : [line];
+    const detail = outcome.detail.replaceAll("\n", "\n      ");
+    const line = `  ${formatVerdict(outcome.verdict)}  ${check.title.padEnd(width)}  ${detail}`;
+    return mend !== undefined && mend !== mendOf(results[i + 1]) ? [line, formatFix(mend)] : [line];
   });
+}
+
+/** Lines after the first are commands. They are not indented, so a here-document can be pasted. */
+function formatFix(fix: string): string {
+  const [first, ...commands] = fix.split("\n");
+  return [`      mend: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");
 }
 
 function summary(results: readonly Result[]): string {

@@ -1,5 +1,6 @@
 /** Runs every check at once, within a bound. */
 import { setMaxListeners } from "node:events";
+import { ProblemError } from "../../../contracts/problem";
 import type { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 import type { Check } from "./check";
@@ -51,6 +52,8 @@ async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome>
   try {
     return await check.run(context);
   } catch (error) {
+    const [problem, fix] = error instanceof ProblemError ? error.message.split(/\s+Fix: /) : [];
+    if (fix) return inconclusive(`not checked: ${problem}`, fix);
     return inconclusive(
       `could not be judged: ${errorMessage(error)}`,
       "Look at it by hand; this is a fault of gvfx doctor",

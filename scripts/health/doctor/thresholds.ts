@@ -40,10 +40,14 @@ export const FREE_INODES = 0.1;
 export const MIN_DOCKER = "20.10.0";
 /** First Vault whose JWT login takes a JSON pointer as user claim (vault CHANGELOG 1.11.0), as workload identities need. */
 export const MIN_VAULT = "1.11.0";
+/** First Consul with a DNS token and templated policies (consul CHANGELOG 1.17.0). */
+export const MIN_EXISTING_CONSUL = "1.17.0";
 /** Consul's upgrade guide goes two minor versions at a time: agents further behind their servers are beyond what is tested together. */
 export const MAX_CONSUL_MINORS_BEHIND = 2;
 
 /** A first deploy waits up to 15 min for the witness and several for each node; a token that ends meanwhile leaves it half done. */
 export const MIN_TOKEN_LIFE = Duration.hours(1);
+/** A laptop's key is renewed at each login to the tailnet; it must outlast the migration. */
+export const MIN_USER_KEY_LIFE = Duration.days(30);
 /** An authority that ends sooner would end the cluster's connections before anybody plans for it. */
 export const MIN_AUTHORITY_LIFE = Duration.days(30);

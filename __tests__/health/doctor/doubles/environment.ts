@@ -6,8 +6,10 @@ import { production } from "../../../../environments/example";
 import type { Environment } from "../../../../environments/schema";
 import { NODE_HOST_KEY } from "./node";
 
-export function productionEnvironment(): Environment {
-  return parseEnvironment("production", production);
+export type VaultEnvironment = Environment & { readonly vault: NonNullable<Environment["vault"]> };
+
+export function productionEnvironment(): VaultEnvironment {
+  return parseEnvironment("production", production) as VaultEnvironment;
 }
 
 export interface Addresses {
@@ -19,7 +21,7 @@ export interface Addresses {
 }
 
 /** Nodes are reached by their names, which the double of ssh knows. */
-export function doubledEnvironment({ consul, vault, registry, files }: Addresses = {}): Environment {
+export function doubledEnvironment({ consul, vault, registry, files }: Addresses = {}): VaultEnvironment {
   const env = productionEnvironment();
   const at = (path: string): string => (files === undefined ? path : files + path);
   const host = registry ?? env.images.registry.host;

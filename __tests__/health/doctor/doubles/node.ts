@@ -73,6 +73,11 @@ export class FakeNetwork {
     this.program(join(this.folder, "bin"), "ssh", SSH.replaceAll("FOLDER", this.folder));
   }
 
+  /** A program on the operator's machine. */
+  install(name: string, body: string): void {
+    this.program(join(this.folder, "bin"), name, body);
+  }
+
   /** @param host as the ssh program is given it */
   node(host: string, state: FakeNodeState): void {
     const folder = join(this.folder, host);
@@ -145,6 +150,9 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
     uname: `case $1 in -s) echo Linux ;; -m) echo ${state.architecture} ;; esac`,
     systemctl: "exit 0",
     ps: "echo 1",
+    nft: `echo '{"nftables":[]}'`,
+    "iptables-nft-save": "exit 0",
+    "iptables-legacy-save": "exit 0",
     unzip: "exit 0",
     curl: "exit 0",
     "systemd-detect-virt": state.container ? "exit 0" : "exit 1",

@@ -11,7 +11,7 @@ export async function runCheck(
   credentials: Credentials = {},
   options: Partial<ContextOptions> = {},
 ): Promise<Outcome> {
-  const check = allChecks(env).find((c) => c.id === id);
+  const check = allChecks(env, { forDeploy: true }).find((c) => c.id === id);
   if (!check) throw new Error(`there is no check ${id}`);
   return check.run(createContext(env, credentials, { signal: new AbortController().signal, ...options }));
 }

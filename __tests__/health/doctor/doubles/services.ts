@@ -91,8 +91,8 @@ export interface VaultState {
   ttl: number;
   expires: string | null;
   capabilities: string[];
-  mounts: Record<string, { type: string; options: Record<string, string> | null }>;
-  logins: Record<string, { type: string; options: null }>;
+  mounts: Record<string, { type: string; options: Record<string, string> | null; description?: string }>;
+  logins: Record<string, { type: string; options: null; description?: string }>;
 }
 
 export function vaultState(): VaultState {
@@ -214,6 +214,9 @@ export interface TailscaleState {
   splitDns: Record<string, string[]>;
   /** Scopes that the credentials lack, by the first word of a path. */
   denied: string[];
+  /** Of the OAuth client. */
+  scopes: string[];
+  clientTags: string[];
 }
 
 export function tailscaleState(): TailscaleState {
@@ -231,6 +234,8 @@ export function tailscaleState(): TailscaleState {
     fault: undefined,
     splitDns: {},
     denied: [],
+    scopes: ["policy_file", "devices:core", "auth_keys", "dns"],
+    clientTags: ["tag:automation"],
   };
 }
 
@@ -238,8 +243,11 @@ export function tailscale(state: TailscaleState): Respond {
   return ({ path, headers, body }) => {
     if (path === "/api/v2/oauth/token") {
       const form = new URLSearchParams(body);
+      // As headscale's hscontrol/api/v2/oauth.go.
+      const tag = form.get("tags");
+      if (tag && !state.clientTags.includes(tag)) return { status: 400, body: { error: "invalid_target" } };
       return form.get("client_secret") === SECRETS.oauth
-        ? { body: { access_token: MINTED.tailscale, token_type: "Bearer" } }
+        ? { body: { access_token: MINTED.tailscale, token_type: "Bearer", scope: state.scopes.join(" ") } }
         : { status: 401, body: { message: `no client ${form.get("client_secret")}` } };
     }
     const known = [`Bearer ${SECRETS.tailscale}`, `Bearer ${MINTED.tailscale}`].includes(headers.authorization ?? "");

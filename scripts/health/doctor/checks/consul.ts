@@ -1,6 +1,6 @@
 /** Checks of the existing Consul. */
 import { kvPaths } from "../../../../contracts/kv";
-import type { Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -51,10 +51,18 @@ export function consulChecks(env: Environment): Check[] {
       withServers(context, (servers) => serversOutcome(env, servers)),
     ),
     check("versions", "versions", true, async (context) =>
-      withServers(context, (servers) => versionsOutcome(env.versions.consul.version, servers)),
+      withServers(context, (servers) =>
+        allNodes(env).every(({ name }) => hasExistingConsul(env, name))
+          ? pass(`servers ${listVersions(servers)}; foundation installs no agent`)
+          : versionsOutcome(env.versions.consul.version, servers),
+      ),
     ),
   ];
 }
+
+const allNodes = ({ nodes, witness }: Environment): { readonly name: string }[] => [...nodes, witness];
+const listVersions = (servers: readonly ConsulServer[]): string =>
+  [...new Set(servers.map((server) => server.version))].join(", ");
 
 function service({ env, credentials }: DoctorContext): Service {
   const { address } = env.consul;
@@ -88,12 +96,16 @@ async function datacenter({ consul, env }: DoctorContext): Promise<Outcome> {
       );
 }
 
-async function acls({ consul }: DoctorContext): Promise<Outcome> {
+async function acls({ consul, env }: DoctorContext): Promise<Outcome> {
   return (await consul.aclsEnabled())
     ? pass("on")
     : fail(
         "off: anybody on the tailnet could take the worker's lease and trade twice",
-        'On each Consul server set acl { enabled = true, default_policy = "deny", enable_token_persistence = true }, restart them one by one, then: consul acl bootstrap',
+        `${
+          allNodes(env).some(({ name }) => hasExistingConsul(env, name))
+            ? "Apply the settings above to each node, and the acl block to any other Consul server"
+            : 'On each Consul server set acl { enabled = true, default_policy = "deny", enable_token_persistence = true }, restart them one by one'
+        }, then: consul acl bootstrap, and export its SecretID as ${TOKEN}`,
       );
 }
 
@@ -155,7 +167,7 @@ export function serversOutcome({ consul }: Pick<Environment, "consul">, servers:
 
 /** The agents that foundation installs against the servers that are there. */
 export function versionsOutcome(agents: string, servers: readonly ConsulServer[]): Outcome {
-  const seen = [...new Set(servers.map((server) => server.version))].join(", ");
+  const seen = listVersions(servers);
   if (servers.length === 0)
     return inconclusive("Consul lists no server", "On a Consul server: consul operator raft list-peers");
   const older = servers.filter(

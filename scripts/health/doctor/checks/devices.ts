@@ -1,7 +1,9 @@
 /** Which devices of the tailnet the platform stands on, and whether each is as it must be. */
 import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
 import { fail, pass, type Outcome } from "../../../command/outcome";
+import { MIN_USER_KEY_LIFE } from "../thresholds";
 
 export interface ExpectedDevice {
   readonly id: string;
@@ -9,26 +11,36 @@ export interface ExpectedDevice {
   readonly addresses: readonly string[];
   /** Full name that the one device must have. */
   readonly name?: string;
-  /** Tag that grants name it by. */
-  readonly tag?: string;
+  /** Tags that grants name it by. */
+  readonly tags: readonly string[];
+  /** Foundation adds the tags and disables key expiry. */
+  readonly managed: boolean;
+  /** It stays its user's device. */
+  readonly personal?: boolean;
 }
 
-/** Nodes one by one; the servers of Consul and of Vault each together. */
+/** Nodes one by one; the servers of Consul and of Vault that are no nodes, each together. */
 export function expectedDevices(env: TailnetEnvironment): ExpectedDevice[] {
-  const { nodes, consul, vault, legacy, tailnet } = env;
+  const { nodes, witness, consul, vault, legacy, tailnet } = env;
+  const machines = [...nodes, witness];
+  const required = requiredTags(env);
+  const device = (id: string, title: string, addresses: readonly string[]): ExpectedDevice => {
+    const tagging = required.find(({ name, address }) => name === id && addresses.includes(address));
+    return { id, title, addresses, tags: tagging?.tags ?? [], managed: tagging?.taggedBy === "foundation" };
+  };
+  const elsewhere = consul.servers.filter((server) => !machines.some((node) => node.tailnetAddress === server));
   return [
-    ...nodes.map((node) => ({
-      id: node.name,
-      title: node.name,
-      addresses: [node.tailnetAddress],
-      name: deviceName(env, node),
+    ...machines.map(({ name, tailnetAddress, tailnetName }) => ({
+      ...device(name, name, tailnetAddress ? [tailnetAddress] : []),
+      ...(tailnetName ? { name: deviceName(env, { tailnetName }) } : {}),
     })),
-    { id: "consul", title: "Consul servers", addresses: consul.servers, tag: tailnet.consulTag },
-    { id: "vault", title: "Vault servers", addresses: vault.servers, tag: tailnet.vaultTag },
-    ...(legacyHasOwnHost(env) && !legacy.retired
-      ? [{ id: "legacy", title: "legacy host", addresses: [legacy.host.tailnetAddress] }]
-      : []),
-  ];
+    device("consul", "Consul servers", elsewhere),
+    device("vault", "Vault servers", vault?.servers ?? []),
+    {
+      ...device("legacy", "legacy host", legacyHasOwnHost(env) && !legacy.retired ? [legacy.host.tailnetAddress] : []),
+      personal: tailnet.legacyIdentity === "user",
+    },
+  ].filter(({ addresses }) => addresses.length > 0);
 }
 
 interface Found {
@@ -76,6 +88,13 @@ export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDe
   const ending = found.flatMap(({ device }) =>
     device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "a time that is not known"}`] : [],
   );
+  const [{ device }] = found;
+  if (device && ending.length > 0) {
+    const left = Date.parse(device.expires ?? "") - Date.now();
+    if (expected.managed && left > 0 && missingTags(expected, device).length > 0)
+      return pass(`expires at ${device.expires}; foundation disables that`);
+    if (expected.personal && left >= MIN_USER_KEY_LIFE.milliseconds) return pass(`expires at ${device.expires}`);
+  }
   if (ending.length > 0)
     return fail(
       `ends: ${ending.join(", ")}; the machine would then drop out`,
@@ -87,14 +106,40 @@ export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDe
     : pass("does not expire");
 }
 
-export function tagOutcome(expected: ExpectedDevice, tag: string, devices: readonly TailnetDevice[]): Outcome {
-  const without = find(expected, devices)
-    .filter(({ device }) => !device?.tags?.includes(tag))
-    .map(({ address, device }) => device?.name ?? address);
-  return without.length > 0
-    ? fail(
-        `${without.join(", ")} does not carry ${tag}: the platform's grants name it by that, and the nodes would not reach it`,
-        `In the admin console (Machines): … > Edit ACL tags, or correct the tag in the environment file`,
-      )
-    : pass("carried by all");
+/** @param defined whether the tailnet's policy has a tag: before that, nobody can assign it */
+export function tagOutcome(
+  expected: ExpectedDevice,
+  devices: readonly TailnetDevice[],
+  defined: (tag: string) => boolean,
+): Outcome {
+  const found = find(expected, devices);
+  const absent = found.filter(({ device }) => !device).map(({ address }) => address);
+  if (absent.length > 0)
+    return fail(`no device of the tailnet has ${absent.join(", ")}`, `Mend tailnet.${expected.id}.device first`);
+  if (expected.personal) {
+    const tags = found[0].device?.tags ?? [];
+    return tags.length === 0
+      ? pass("none: it keeps its user's identity")
+      : fail(
+          `has ${tags.join(", ")}, and so no user identity, but tailnet.legacyIdentity is "user"`,
+          'On the legacy host: tailscale up --advertise-tags= --force-reauth; or set tailnet.legacyIdentity to "tag"',
+        );
+  }
+  const without = found.filter(({ device }) => missingTags(expected, device).length > 0);
+  const missing = [...new Set(without.flatMap(({ device }) => missingTags(expected, device)))];
+  if (missing.length === 0) return pass(expected.tags.join(", "));
+  if (expected.managed) return pass(`foundation adds ${missing.join(", ")}`);
+  if (!missing.every(defined)) return pass(`add ${missing.join(", ")} after the first deploy, which defines it`);
+  const alternative =
+    { legacy: 'set tailnet.legacyIdentity to "user"', consul: "correct the tag", vault: "correct the tag" }[
+      expected.id
+    ] ?? "set witness.tailnetName";
+  return fail(
+    `${without.map(({ device }) => device?.name).join(", ")} does not carry ${missing.join(", ")}: the platform's grants name it by that, and the nodes would not reach it`,
+    `In the admin console (Machines): … > Edit ACL tags, or ${alternative} in the environment file`,
+  );
+}
+
+function missingTags({ tags }: ExpectedDevice, device: TailnetDevice | undefined): string[] {
+  return tags.filter((tag) => !device?.tags?.includes(tag));
 }

@@ -1,13 +1,40 @@
 /** What the machine that gvfx runs on must have. */
 import { statfs } from "node:fs/promises";
 import type { Environment } from "../../../../environments/schema";
-import type { Check } from "../check";
+import { LEAST_TERRAFORM } from "../../../deploy/preview/machine";
+import { run } from "../../../systems/run";
+import { terraformBinary } from "../../../systems/terraform/binary";
+import type { Check, CheckScope } from "../check";
 import { fail, pass } from "../../../command/outcome";
+import { compareVersions } from "../versions";
 
 const GIB = 2 ** 30;
 
+export function hereChecks(env: Environment, { forDeploy }: CheckScope = {}): Check[] {
+  return [...(forDeploy ? [TERRAFORM] : []), ...roomChecks(env)];
+}
+
+const TERRAFORM: Check = {
+  id: "here.terraform",
+  target: "this machine",
+  title: "Terraform or OpenTofu",
+  needs: [],
+  async run({ programOptions: { signal, variables } }) {
+    const binary = terraformBinary(variables);
+    const least = LEAST_TERRAFORM.join(".");
+    const fix = `Install Terraform ${least} or later; or OpenTofu, and export TERRAFORM_BINARY_NAME=tofu`;
+    const env = { ...variables, CHECKPOINT_DISABLE: "1" };
+    const result = await run(binary, ["version", "-json"], { env, signal }).catch(() => undefined);
+    const version = /"terraform_version":\s*"([^"]+)"/.exec(result?.output ?? "")?.[1];
+    if (version === undefined) return fail(`${binary} is not installed, or does not report its version`, fix);
+    return compareVersions(version, least) < 0
+      ? fail(`${binary} ${version} is older than ${least}`, fix)
+      : pass(`${binary} ${version}`);
+  },
+};
+
 /** Exports of the data move are kept here: known before anything is deployed, and not in the evening of the move. */
-export function hereChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): Check[] {
+function roomChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): Check[] {
   if (legacy.retired) return [];
   return [
     {

@@ -1,22 +1,17 @@
 /** Checks, from this machine, that each image is in its registry for the nodes' platform. */
-import {
-  imageRolesOf,
-  nodePlatform,
-  pinnedRepository,
-  SILO,
-  type ImageRole,
-  type LockedImage,
-} from "../../../../contracts/images";
+import { imageRolesOf, nodePlatform, pinnedRepository, SILO, type ImageRole } from "../../../../contracts/images";
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
+import { tagToPin } from "../../../deploy/first/pin-images";
 import { homeOf } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { registryName } from "../../../systems/registry";
 import type { Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
+import { CREDENTIALS, noLogin } from "./registry";
 
 const BUILT_FROM_APP: readonly ImageRole[] = ["backend", "frontend", "rlService"];
 
@@ -30,48 +25,34 @@ export function imageChecks(env: Environment): Check[] {
       id: `images.${role}`,
       target: "Images",
       title: `${role} can be pulled`,
-      needs: [host, ...(needsLogin(env, host) ? ["REGISTRY_USERNAME, REGISTRY_PASSWORD"] : [])],
+      needs: [host, ...(needsLogin(env, host) ? [CREDENTIALS] : [])],
       run: (context) =>
         checkService(
           service,
-          () => checkImage(context, role, image, lock[role]),
+          () => checkImage(context, role, image, lock[role].digest ?? tagToPin(role, lock)),
           context.registryAt(host) === context.registry ? "registry.answers" : undefined,
         ),
     };
   });
 }
 
-async function checkImage(
-  context: DoctorContext,
-  role: ImageRole,
-  image: string,
-  { digest }: LockedImage,
-): Promise<Outcome> {
-  const { env, credentials } = context;
+/** @param reference its digest, or the tag that the first deploy pins */
+async function checkImage(context: DoctorContext, role: ImageRole, image: string, reference: string): Promise<Outcome> {
+  const { env } = context;
   const { host, repository } = homeOf(image);
   const registry = context.registryAt(host);
-  const own = registry === context.registry;
   const fix = suggestFix(env, role, image);
-  if (needsLogin(env, host) && !credentials.registry)
-    return inconclusive(
-      "not checked: REGISTRY_USERNAME and REGISTRY_PASSWORD are not set",
-      "export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>",
-    );
+  if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return noLogin(host);
+  const pinned = reference.startsWith("sha256:");
+  const name = `${image}${pinned ? "@" : ":"}${reference}`;
   const denied = fail(`${image} was removed, or needs other credentials`, fix);
-
-  if (digest === null) {
-    const verdict = await registry.pull(repository);
-    // The operator's own registry is empty until the first push.
-    if (verdict === "refused" || (verdict === "no-such-repository" && !own)) return denied;
-    return inconclusive(`${image} is not pinned yet`, fix);
-  }
   try {
-    const platforms = await registry.platforms(repository, digest);
+    const platforms = await registry.platforms(repository, reference);
     const wanted = nodePlatform(env);
-    if (!platforms) return fail(`${image}@${digest} is not in the registry`, fix);
+    if (!platforms) return fail(`${name} is not in the registry`, fix);
     return platforms.has(wanted)
-      ? pass(`${image}, ${wanted}`)
-      : fail(`${image} is pinned for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
+      ? pass(pinned ? `${image}, ${wanted}` : `${name}, ${wanted}; the deploy pins it`)
+      : fail(`${name} is built for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
   } catch (error) {
     // Docker Hub answers 401 for a repository that does not exist.
     if (error instanceof UnexpectedResponse && [401, 403].includes(error.status)) return denied;

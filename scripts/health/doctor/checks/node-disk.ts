@@ -1,6 +1,6 @@
 /** Node: space, inodes, how fast writes reach the disk, and the folder of the volumes. */
 import { Size } from "../../../../contracts/units";
-import type { Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
@@ -27,7 +27,7 @@ export function neededSpace(
   const volumes = volumesRoot(env, node);
   return new Map([
     [env.nomad.dataDir, NOMAD_DISK.plus(reserved)],
-    [env.consul.dataDir, CONSUL_DISK],
+    ...(hasExistingConsul(env, node.name) ? [] : ([[env.consul.dataDir, CONSUL_DISK]] as const)),
     ...(dockerRoot ? ([[dockerRoot, IMAGE_DISK]] as const) : []),
     ...(volumes ? ([[volumes, node.holdsData ? VOLUME_DISK : BACKUP_DISK]] as const) : []),
   ]);

@@ -1,11 +1,10 @@
-/** Node: the files that the operator places, which no deploy carries: gossip key, authorities, registry credentials. */
+/** Node: the files that the operator places, which no deploy carries: gossip key and authorities. */
 import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxFor } from "../../../command/invocation";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { FileFacts, NodeFacts } from "../probe/facts";
-import type { ProbedNode } from "../probe/plan";
 import { MIN_AUTHORITY_LIFE } from "../thresholds";
 import { GRANT_SUDO } from "../check";
 
@@ -14,7 +13,7 @@ const OTHERS = 0o077;
 const GOSSIP_KEY_BYTES = [16, 24, 32];
 
 /** A file that holds a secret is for root alone. */
-function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
+export function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
   if (facts.state === "absent") return fail(`${path} is not there`, mendAbsent);
   if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
@@ -85,29 +84,4 @@ export function agentCertificateOutcome(
   return ends - now.getTime() < nomad.certificateRenewal.milliseconds
     ? fail(`ends on ${until}: without a deploy until then the servers would refuse each other`, mend)
     : pass(`until ${until}`);
-}
-
-/** How the node itself logs in to the registry: Nomad's Docker driver reads this, not the login's own configuration. */
-export function registryCredentialsOutcome(
-  { images }: Pick<Environment, "images">,
-  node: ProbedNode,
-  { files, registryListed, credentialHelper }: NodeFacts,
-): Outcome {
-  const { host, credentials } = images.registry;
-  if (credentials.delivery === "none") return pass(`${host} needs none, the environment says`);
-  if (credentials.delivery === "credential-helper") {
-    const program = `docker-credential-${credentials.helper}`;
-    return credentialHelper
-      ? pass(credentialHelper)
-      : fail(`${program} is not on root's PATH`, `On ${node.name}: install ${program} into /usr/local/bin`);
-  }
-  const { path } = credentials;
-  const mend =
-    `docker login ${host} on this machine, then: ` +
-    `ssh ${node.name} 'sudo sh -c "umask 077; cat >${path}"' <~/.docker/config.json ` +
-    `(it must hold the password itself, no "credsStore")`;
-  const wrong = secretFile(path, files.get(path), mend);
-  if (wrong) return wrong;
-  if (registryListed === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
-  return registryListed ? pass(`${path}, for ${host}`) : fail(`${path} has no entry for ${host}`, mend);
 }

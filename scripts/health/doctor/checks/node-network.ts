@@ -23,7 +23,7 @@ export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeF
 }
 
 /** What the node itself knows of its key: no credentials of the tailnet are needed for this. */
-export function keyExpiryOutcome(node: ProbedNode, { tailscale }: NodeFacts): Outcome {
+export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFacts): Outcome {
   if (!tailscale)
     return fail(
       "Tailscale is not installed",
@@ -33,6 +33,9 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale }: NodeFacts): Ou
     return fail("Tailscale does not answer", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
   const { keyExpiry, online } = tailscale.self;
   if (!online) return fail("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
+  // Foundation manages the devices whose names it knows.
+  if (keyExpiry && !marked && node.tailnetName !== undefined)
+    return pass(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)
     return fail(
       `the node's key ends at ${keyExpiry.toISOString()}: it would drop out of the tailnet, and out of the cluster`,
@@ -61,7 +64,7 @@ export function reachOutcome(env: Environment, node: ProbedNode, { reach }: Node
   const detail = closed
     .map(({ purpose, at, state }) => `${at} (${purpose}) ${state === "open" ? "" : words[state]}`)
     .join("; ");
-  if (closed.length === 0) return pass(seen.map(({ at }) => at).join(", "));
+  if (closed.length === 0) return pass(seen.map(({ at }) => at).join(", ") || "needs no other machine");
   const byPolicy =
     env.tailnet.enabled && closed.every(({ state, purpose }) => state === "silent" && purpose !== "the registry");
   if (byPolicy)

@@ -1,7 +1,7 @@
 /** Node: are the ports free that agents and jobs will listen on, and have the hand-started processes left them? */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
-import type { Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Listener, NodeFacts } from "../probe/facts";
 import { endpointOf, type ProbedNode } from "../probe/plan";
@@ -15,6 +15,8 @@ interface PortUse {
   readonly by: string;
   /** Programs that hold it once the platform runs. */
   readonly programs: readonly string[];
+  /** Docker publishes it for a container. */
+  readonly published?: boolean;
 }
 
 const NOMAD = ["nomad"];
@@ -41,6 +43,7 @@ export function portUses(env: Environment, node: ProbedNode): PortUse[] {
     addresses: tailnet,
     by,
     programs: CONTAINER,
+    published: true,
   });
   return [...agents, ...publishedPorts(env, node).map(toUse)];
 }
@@ -77,12 +80,14 @@ export function portsOutcome(
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
   const ours = marked && foreign?.length === 0;
   const uses = portUses(env, node);
+  const kept = [...(hasExistingConsul(env, node.name) ? CONSUL : []), ...(env.nomad.adopt ? NOMAD : [])];
   const own: string[] = [];
   const taken: { readonly use: PortUse; readonly listener: Listener }[] = [];
   for (const use of uses) {
     for (const listener of listeners.filter((l) => collides(use, l))) {
+      const program = listener.program ?? "";
       const expected =
-        ours && use.programs.includes(listener.program ?? "") && (use.programs !== CONTAINER || nomadRuns);
+        use.programs.includes(program) && (kept.includes(program) || (ours && (!use.published || nomadRuns)));
       if (expected) own.push(`${use.port}`);
       else taken.push({ use, listener });
     }
@@ -109,7 +114,7 @@ export function portsOutcome(
   return pass(
     own.length === 0
       ? `all ${free} are free`
-      : `${free} are free, ${[...new Set(own)].join(", ")} held by the platform itself`,
+      : `${free} are free, ${[...new Set(own)].join(", ")} held by ${ours ? "the platform itself" : "the existing agents"}`,
   );
 }
 

@@ -71,8 +71,11 @@ export function platformOutcome(
 }
 
 /** Foundation installs what is missing and replaces what is older; it never goes back. */
-export function programsOutcome({ versions }: Pick<Environment, "versions">, { programs }: NodeFacts): Outcome {
-  const names = ["nomad", "consul"] as const;
+export function programsOutcome(
+  { versions }: Pick<Environment, "versions">,
+  { programs }: NodeFacts,
+  names: readonly ("nomad" | "consul")[] = ["nomad", "consul"],
+): Outcome {
   const newer = names.filter(
     (name) => programs[name] !== undefined && compareVersions(programs[name], versions[name].version) > 0,
   );

@@ -1,17 +1,21 @@
 /** Checks of the nodes. Each node is looked at once, by one login; what is seen is judged by the functions beside this file. */
-import type { Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { SshFailure } from "../../../systems/ssh";
-import type { Check } from "../check";
+import { GRANT_SUDO, type Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
+import type { ConsulAgent } from "../existing-consul/agent";
 import type { NodeFacts } from "../probe/facts";
-import { UnreadableFacts } from "../probe/parse-facts";
-import { consulSpeaksTls, probedNodes, probePlan, volumesRoot, type ProbedNode } from "../probe/plan";
+import { UnreadableFacts } from "../probe/lines";
+import { consulSpeaksTls, needsConsulFiles, probedNodes, probePlan, volumesRoot, type ProbedNode } from "../probe/plan";
+import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
 import { spaceOutcome, syncOutcome, volumesOutcome } from "./node-disk";
-import { agentCertificateOutcome, authorityOutcome, gossipKeyOutcome, registryCredentialsOutcome } from "./node-files";
+import { agentCertificateOutcome, authorityOutcome, gossipKeyOutcome } from "./node-files";
+import { firewallOutcome } from "./node-firewall";
 import { addressOutcome, keyExpiryOutcome, publicAddressOutcome, reachOutcome, recursorsOutcome } from "./node-network";
 import { ownershipOutcome } from "./node-ownership";
 import { legacyOutcome, portsOutcome } from "./node-ports";
+import { registryCredentialsOutcome } from "./node-registry";
 import {
   clockCheck,
   dockerOutcome,
@@ -37,10 +41,21 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     title,
     run: (context) => judged(node, context, judge),
   });
+  const agentCheck = (id: string, title: string, judge: (agent: ConsulAgent) => Outcome): Check =>
+    check(id, title, async ({ root, listeners }, context) =>
+      root && listeners
+        ? judge(await context.consulAgent(node))
+        : inconclusive(
+            "not checked: the agent's sockets could not be listed",
+            `${GRANT_SUDO}; apt-get install -y iproute2`,
+          ),
+    );
+  const existingConsul = hasExistingConsul(env, node.name);
+  const consulFiles = needsConsulFiles(env, node);
   const app = node.role === "app";
   const { resolvedName } = probePlan(env, node);
   const legacy = legacyOutcome(env, node);
-  const vaultCaFile = env.vault.caFile;
+  const vaultCaFile = env.vault?.caFile;
   const volumes = volumesRoot(env, node);
   const { egress } = env;
   return [
@@ -53,7 +68,9 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     check("login", "login", (facts) => loginOutcome(node, facts)),
     check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
     check("platform", "platform and tools", (facts) => platformOutcome(env, facts)),
-    check("programs", "versions of Nomad and Consul", (facts) => programsOutcome(env, facts)),
+    check("programs", "versions of Nomad and Consul", (facts) =>
+      programsOutcome(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
+    ),
     ...(app
       ? [
           check("docker", "Docker engine", async (facts, context) =>
@@ -78,15 +95,29 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     check("disk", "disk space", (facts) => spaceOutcome(env, node, facts)),
     check("fsync", "synchronous writes", (facts) => syncOutcome(node, facts)),
     check("address", "tailnet address", (facts) => addressOutcome(node, facts)),
-    ...(env.tailnet.enabled ? [check("key-expiry", "tailnet key", (facts) => keyExpiryOutcome(node, facts))] : []),
+    ...(env.tailnet.enabled
+      ? [
+          check("key-expiry", "tailnet key", (facts) => keyExpiryOutcome(node, facts)),
+          check("firewall", "host firewall", (facts) => firewallOutcome(env, node, facts)),
+        ]
+      : []),
     check("reach", "reaches what it needs", (facts) => reachOutcome(env, node, facts)),
     check("recursors", "resolvers", (facts) => recursorsOutcome(node, facts, resolvedName)),
     ...(app && egress
       ? [check("public-address", "public address", (facts) => publicAddressOutcome(egress, node, facts))]
       : []),
-    check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts)),
+    ...(existingConsul
+      ? [
+          agentCheck("consul-settings", "settings of its Consul agent", (agent) =>
+            consulSettingsOutcome(env, node, agent),
+          ),
+          agentCheck("consul-tokens", "tokens of its Consul agent", (agent) => consulTokensOutcome(node, agent)),
+          agentCheck("consul-dns", "DNS of its Consul agent", (agent) => consulDnsOutcome(env, node, agent)),
+        ]
+      : []),
+    ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts))] : []),
     check("agent-certificate", "certificate of Nomad's agent", (facts) => agentCertificateOutcome(env, facts)),
-    ...(consulSpeaksTls(env)
+    ...(consulSpeaksTls(env) && consulFiles
       ? [
           check("consul-authority", "authority of Consul's servers", (facts) =>
             authorityOutcome(env.consul.caFile, "Consul servers'", facts),

@@ -6,7 +6,14 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { DoctorContext } from "../context";
 import { checkService, type Service } from "../../../systems/service-check";
 
-const CREDENTIALS = "REGISTRY_USERNAME, REGISTRY_PASSWORD";
+export const CREDENTIALS = "docker login, or REGISTRY_USERNAME and REGISTRY_PASSWORD";
+
+export function noLogin(host: string): Outcome {
+  return inconclusive(
+    `not checked: this machine has no login for ${host}`,
+    `docker login ${host}, or export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>`,
+  );
+}
 
 export function registryChecks(env: Environment): Check[] {
   const { host, credentials } = env.images.registry;
@@ -60,15 +67,11 @@ async function answers({ env, registry, credentials: { registryCa } }: DoctorCon
   return pass(`${host}, ${way}, ${open ? "open" : "asks for credentials"}`);
 }
 
-async function pull({ env, registry, credentials }: DoctorContext): Promise<Outcome> {
+async function pull({ env, registry, hasRegistryLogin }: DoctorContext): Promise<Outcome> {
   const { host, credentials: delivery } = env.images.registry;
   const repositories = ownRepositories(env);
   if (repositories.length === 0) return pass(`none of the app's images is on ${host}`);
-  if (delivery.delivery !== "none" && !credentials.registry)
-    return inconclusive(
-      `not looked at: ${CREDENTIALS} are not set`,
-      "export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>, those that the nodes have",
-    );
+  if (delivery.delivery !== "none" && !(await hasRegistryLogin())) return noLogin(host);
   const verdicts = await Promise.all(
     repositories.map(async (repository) => ({ repository, verdict: await registry.pull(repository) })),
   );

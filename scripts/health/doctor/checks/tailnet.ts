@@ -1,13 +1,17 @@
 /** Checks of the tailnet: its devices as the control plane knows them, its policy, its split DNS. */
+import { allowsAllImplicitly, candidatePolicy } from "../../../../constructs/tailnet/candidate";
 import { hasTailnet, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import { requiredScopes } from "../../../../constructs/tailnet/requirements";
+import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { TailscaleDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
-import type { Check } from "../check";
+import type { Check, CheckScope } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
-import { allowsAllImplicitly, candidatePolicy } from "../policy-candidate";
-import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome } from "./devices";
+import { probedNodes } from "../probe/plan";
+import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome, type ExpectedDevice } from "./devices";
+import { clientTagOutcome, hasAllowAllRule, lockoutOutcome, scopesOutcome } from "./tailnet-access";
 
 const SERVICE = {
   public: true,
@@ -16,12 +20,15 @@ const SERVICE = {
   checkCommand: "curl -I https://api.tailscale.com",
 };
 const CREDENTIALS = "TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET";
-const GIVE_CREDENTIALS =
-  "export TAILSCALE_API_KEY=<key of an administrator>, " +
-  "or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET of a client with the scopes devices:core:read, " +
-  "policy_file:read and dns:read";
 
-export function tailnetChecks(env: Environment): Check[] {
+function giveCredentials(env: TailnetEnvironment): string {
+  return (
+    "export TAILSCALE_API_KEY=<key of an administrator>, " +
+    `or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET of a client with the scopes ${requiredScopes(env).join(", ")}`
+  );
+}
+
+export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}): Check[] {
   if (!hasTailnet(env)) return [];
   const { controlServer } = env.tailnet;
   const service = controlServer
@@ -36,27 +43,36 @@ export function tailnetChecks(env: Environment): Check[] {
     target: "Tailnet",
     title,
     needs: [service.address, CREDENTIALS],
-    run: (context) => checkService(service, () => withCredentials(context, run)),
+    run: (context) => checkService(service, () => withCredentials(context, giveCredentials(env), run)),
   });
   const deviceCheck = (id: string, title: string, judge: (devices: readonly TailnetDevice[]) => Outcome): Check =>
     check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
   return [
     ...expectedDevices(env).flatMap((expected) => {
-      const { id, title, tag } = expected;
+      const { id, title, tags, personal } = expected;
       return [
         deviceCheck(`${id}.device`, `${title} joined`, (devices) => deviceOutcome(expected, devices)),
         deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => keyOutcome(expected, devices)),
-        ...(tag ? [deviceCheck(`${id}.tag`, `${title} ${tag}`, (devices) => tagOutcome(expected, tag, devices))] : []),
+        ...(tags.length > 0 || personal
+          ? [check(`${id}.tag`, `${title} tags`, (tailscale, context) => deviceTags(expected, tailscale, context))]
+          : []),
       ];
     }),
     ...(env.vultr.enabled
       ? [deviceCheck("witness", "name of the witness", (devices) => witnessOutcome(env.witness.name, devices))]
       : []),
-    // headscale's API neither tries a policy nor knows of split DNS.
+    ...(forDeploy
+      ? [
+          check("scopes", "scopes of the credentials", (tailscale) => scopesOutcome(env, tailscale)),
+          check("client-tag", "tag of the OAuth client", (tailscale) => clientTagOutcome(env, tailscale)),
+          check("ssh", "SSH after tagging", (tailscale, context) => sshAfterTagging(env, tailscale, context)),
+        ]
+      : []),
+    check("policy", "policy with the platform's rules in it", (tailscale) => policy(env, tailscale)),
+    // headscale has split DNS in its own configuration.
     ...(controlServer
       ? []
       : [
-          check("policy", "policy with the platform's rules in it", (tailscale) => policy(env, tailscale)),
           check("split-dns", `split DNS of ${env.consul.domain}`, async (tailscale) =>
             splitDnsOutcome(env, await tailscale.splitDns()),
           ),
@@ -66,18 +82,44 @@ export function tailnetChecks(env: Environment): Check[] {
 
 async function withCredentials(
   context: DoctorContext,
+  fix: string,
   run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<Outcome>,
 ): Promise<Outcome> {
-  if (!context.tailscale) return inconclusive("not looked at: no credentials of the tailnet are set", GIVE_CREDENTIALS);
+  if (!context.tailscale) return inconclusive("not looked at: no credentials of the tailnet are set", fix);
   try {
     return await run(context.tailscale, context);
   } catch (error) {
     if (!(error instanceof TailscaleDenied)) throw error;
     return inconclusive(
       `${error.message}: the credentials have expired, lack a scope, or belong to another tailnet`,
-      `${GIVE_CREDENTIALS}; tailnet.name in the environment file must be this tailnet's`,
+      `${fix}; tailnet.name in the environment file must be this tailnet's`,
     );
   }
+}
+
+async function deviceTags(
+  expected: ExpectedDevice,
+  tailscale: TailscaleClient,
+  context: DoctorContext,
+): Promise<Outcome> {
+  const devices = await context.devices(tailscale);
+  const outcome = tagOutcome(expected, devices, () => true);
+  // The legacy host's tag comes with foundation's policy, and only the data move needs it.
+  if (outcome.verdict === "pass" || expected.id !== "legacy") return outcome;
+  const live = JSON.stringify(await tailscale.policy());
+  return tagOutcome(expected, devices, (tag) => live.includes(`"${tag}":`));
+}
+
+async function sshAfterTagging(
+  env: TailnetEnvironment,
+  tailscale: TailscaleClient,
+  context: DoctorContext,
+): Promise<Outcome> {
+  const nodes = probedNodes(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
+  const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
+  if (!facts) return inconclusive("not checked: a node could not be logged in to", "First let every node answer SSH");
+  const serving = nodes.filter((_, i) => facts[i].tailscale?.ssh).map(({ name }) => name);
+  return lockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
 }
 
 /** Each machine that foundation makes has a name of its own, and the tailnet keeps the names of removed machines. */
@@ -107,6 +149,12 @@ async function policy(env: TailnetEnvironment, tailscale: TailscaleClient): Prom
       'has neither "grants" nor "acls", so every device reaches every other; the platform\'s grants would end that',
       'In the admin console (Access controls) add grants for what other devices need; if they need nothing, add "grants": []',
     );
+  if (hasAllowAllRule(live))
+    return fail(
+      "has a rule that lets every device reach every other, and so the platform's databases; foundation refuses that",
+      'Replace the rule from "*" to "*" with what your devices need, such as {"src": ["autogroup:member"], "dst": ["autogroup:member"], "ip": ["*"]} (docs/tailnet.md)',
+    );
+  if (env.tailnet.controlServer) return pass("has no allow-all rule; headscale validates the rest at the deploy");
   const faults = await tailscale.validatePolicy(candidatePolicy(env, live));
   return faults.length === 0
     ? pass("Tailscale accepts it, and all its tests hold")

@@ -3,6 +3,7 @@ import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
 import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
+import { authMethodConflict, kvMountConflict } from "../../../systems/vault-ownership";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
@@ -14,6 +15,9 @@ import { compareVersions } from "../versions";
 const TOKEN = "VAULT_TOKEN";
 const GIVE_TOKEN = `export ${TOKEN}=<a token that may write mounts, auth methods and policies>`;
 
+type Rights = Readonly<Record<string, readonly string[]>>;
+type Vault = NonNullable<Environment["vault"]>;
+
 interface CheckOptions {
   readonly needs?: readonly string[];
   /** One server, instead of the one that answers at Vault's address. */
@@ -22,8 +26,9 @@ interface CheckOptions {
   readonly after?: string;
 }
 
-export function vaultChecks(env: Environment): Check[] {
-  const { address, servers, kvMount, authPath } = env.vault;
+export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
+  if (!settings) return [];
+  const { address, servers, kvMount, authPath } = settings;
   const check = (
     id: string,
     title: string,
@@ -38,8 +43,8 @@ export function vaultChecks(env: Environment): Check[] {
       if (needs.includes(TOKEN) && !context.credentials.vaultToken)
         return Promise.resolve(inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN));
       return checkService(
-        service(context, server),
-        () => (needs.includes(TOKEN) ? whileUnsealed(context, run) : run(context)),
+        service(settings, context, server),
+        () => (needs.includes(TOKEN) ? whileUnsealed(settings, context, run) : run(context)),
         after === `vault.${id}` ? undefined : after,
       );
     },
@@ -54,7 +59,7 @@ export function vaultChecks(env: Environment): Check[] {
       check(
         `${server}.unsealed`,
         `${server} unsealed`,
-        async ({ vault }) => sealOutcome(addressOf(env, server), await vault(server).health()),
+        async ({ vault }) => sealOutcome(addressOf(settings, server), await vault(server).health()),
         ofServer(server),
       ),
       check(
@@ -76,17 +81,22 @@ export function vaultChecks(env: Environment): Check[] {
         ofServer(server),
       ),
     ]),
-    check("token", "token of the deploy", (context) => token(env, context), withToken),
+    check(
+      "token",
+      "token of the deploy",
+      (context) => token(neededRights(settings, nomad.namespace), context),
+      withToken,
+    ),
     check(
       "mount",
       `secrets mount ${kvMount}`,
-      async ({ vault }) => mountOutcome(kvMount, await vault().mounts()),
+      async ({ vault }) => mountOutcome(settings, await vault().mounts()),
       withToken,
     ),
     check(
       "login",
       `login ${authPath}`,
-      async ({ vault }) => loginOutcome(authPath, await vault().authMethods()),
+      async ({ vault }) => loginOutcome(settings, await vault().authMethods()),
       withToken,
     ),
   ];
@@ -94,17 +104,18 @@ export function vaultChecks(env: Environment): Check[] {
 
 /** A sealed Vault answers nothing but its health. */
 async function whileUnsealed(
+  { servers }: Vault,
   context: DoctorContext,
   run: (context: DoctorContext) => Promise<Outcome>,
 ): Promise<Outcome> {
   const { sealed, initialized } = await context.vault().health();
   return sealed || !initialized
-    ? inconclusive("not looked at: Vault is sealed", `Mend vault.${context.env.vault.servers[0]}.unsealed first`)
+    ? inconclusive("not looked at: Vault is sealed", `Mend vault.${servers[0]}.unsealed first`)
     : run(context);
 }
 
-function service({ env, credentials }: DoctorContext, server?: string): Service {
-  const address = addressOf(env, server);
+function service(vault: Vault, { credentials }: DoctorContext, server?: string): Service {
+  const address = addressOf(vault, server);
   return {
     name: "Vault",
     address,
@@ -115,7 +126,7 @@ function service({ env, credentials }: DoctorContext, server?: string): Service 
 }
 
 /** Address of one server, with the scheme and port of Vault's address. */
-function addressOf({ vault }: Environment, server?: string): string {
+function addressOf(vault: Vault, server?: string): string {
   const address = new URL(vault.address);
   if (server !== undefined) address.hostname = server;
   return address.origin;
@@ -154,25 +165,28 @@ export function versionOutcome(server: string, { version }: VaultHealth): Outcom
 }
 
 /** The paths that foundation writes, and the rights that each needs; enabling an auth method needs sudo too. */
-function neededRights({ vault, nomad }: Environment): Readonly<Record<string, readonly string[]>> {
+function neededRights(vault: Vault, namespace: string): Rights {
   return {
-    [`sys/mounts/${vault.kvMount}`]: ["create", "update"],
+    ...(vault.existingKvMount ? {} : { [`sys/mounts/${vault.kvMount}`]: ["create", "update"] }),
     [`sys/auth/${vault.authPath}`]: ["sudo"],
-    [`sys/policies/acl/${vaultRole(nomad.namespace, JOBS.api)}`]: ["create", "update"],
+    [`sys/policies/acl/${vaultRole(namespace, JOBS.api)}`]: ["create", "update"],
     [`auth/${vault.authPath}/config`]: ["create", "update"],
-    [`auth/${vault.authPath}/role/${vaultRole(nomad.namespace, JOBS.api)}`]: ["create", "update"],
+    [`auth/${vault.authPath}/role/${vaultRole(namespace, JOBS.api)}`]: ["create", "update"],
   };
 }
 
-async function token(env: Environment, { vault }: DoctorContext): Promise<Outcome> {
+async function token(needed: Rights, { vault }: DoctorContext): Promise<Outcome> {
   const own = await vault().ownToken();
-  if (!own) return fail("Vault does not know the token", GIVE_TOKEN);
+  if (!own)
+    return fail(
+      "the token has expired, was revoked, or is of another Vault or namespace",
+      `vault login, or ${GIVE_TOKEN}`,
+    );
   if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFE.seconds)
     return fail(
       `ends in ${own.ttlSeconds} s, sooner than a first deploy (${MIN_TOKEN_LIFE})`,
       `vault token renew -increment=${MIN_TOKEN_LIFE}, or log in again`,
     );
-  const needed = neededRights(env);
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)
     return inconclusive(
@@ -192,25 +206,16 @@ async function token(env: Environment, { vault }: DoctorContext): Promise<Outcom
 
 const seeMounts = (what: string): Outcome => inconclusive(`the token may not list ${what}`, GIVE_TOKEN);
 
-export function mountOutcome(path: string, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+export function mountOutcome(vault: Vault, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
   if (!mounts) return seeMounts("mounts");
-  const mount = mounts.get(path);
-  if (!mount) return pass("free: foundation makes it");
-  if (mount.type === "kv" && mount.options.version === "2") return pass("is there, KV version 2");
-  return fail(
-    `is there, but of type ${mount.type}${mount.type === "kv" ? " version 1" : ""}: secrets are kept in KV version 2`,
-    mount.type === "kv" ? `vault kv enable-versioning ${path}` : "Choose another vault.kvMount in the environment file",
-  );
+  const conflict = kvMountConflict(vault, mounts);
+  if (conflict) return fail(conflict.problem, conflict.fix);
+  return pass(mounts.has(vault.kvMount) ? "is there, KV version 2" : "free: foundation makes it");
 }
 
-export function loginOutcome(path: string, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+export function loginOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
   if (!methods) return seeMounts("auth methods");
-  const method = methods.get(path);
-  if (!method) return pass("free: foundation makes it");
-  return method.type === "jwt"
-    ? pass("is there, of type jwt")
-    : fail(
-        `is there, but of type ${method.type}: Nomad's workloads log in by jwt`,
-        "Choose another vault.authPath in the environment file",
-      );
+  const conflict = authMethodConflict(vault, methods);
+  if (conflict) return fail(conflict.problem, conflict.fix);
+  return pass(methods.has(vault.authPath) ? "is there, of type jwt" : "free: foundation makes it");
 }

@@ -32,7 +32,7 @@ machine() {
   # A container has its host's clock, and no time service.
   if has timedatectl && ! systemd-detect-virt --quiet --container; then say synchronized "$(bounded timedatectl show -p NTPSynchronized --value 2>/dev/null | flat)"; fi
   tools | while read -r tool; do if has "$tool"; then say tool "$tool|yes"; else say tool "$tool|no"; fi; done
-  if has ip; then ip -4 -o addr show 2>/dev/null | sed -n 's/.* inet \([0-9.]*\).*/address=\1/p'; fi
+  if has ip; then ip -4 -o addr show 2>/dev/null | sed -n 's/^[0-9]*: \([^ ]*\) .*inet \([0-9.]*\).*/address=\2|\1/p'; fi
 }
 
 program() { # NAME: on the path, or where the rollout puts it
@@ -60,12 +60,33 @@ tailnet() {
   if ! has tailscale; then say tailscale absent; return 0; fi
   say tailscale "$(bounded tailscale version 2>/dev/null | sed -n '1p' | flat)"
   say tailscale_status "$(bounded tailscale status --json --peers=false 2>/dev/null | tr -d '\n\r\t')"
+  if bounded tailscale debug prefs 2>/dev/null | grep -q '"RunSSH": *true'; then say tailscale_ssh yes; fi
 }
 
 listeners() {
   if ! has ss; then say listening unknown; return 0; fi
   if ss -lntup >"$work/ss" 2>/dev/null; then say listening known; else say listening unknown; fi
   grep -E '^(tcp|udp) ' "$work/ss" | while read -r line; do say listener "$(printf '%s' "$line" | flat)"; done
+}
+
+firewall() {
+  [ "$(id -u)" -eq 0 ] || return 0
+  if has nft; then
+    bounded nft --json list ruleset >"$work/rules" 2>/dev/null || return 0
+    say nftables "$(tr -d '\n' <"$work/rules")"
+  fi
+  # Asking the legacy back end for a table would create it.
+  if grep -qsx filter /proc/net/ip_tables_names && has iptables-legacy-save; then
+    bounded iptables-legacy-save -t filter >"$work/rules" 2>/dev/null || return 0
+    sed 's/^/iptables_legacy=/' "$work/rules"
+  fi
+  save=$(command -v iptables-nft-save || command -v iptables-save)
+  if [ -n "$save" ]; then
+    # It refuses a table with native rules, which nft has listed.
+    bounded "$save" -t filter >"$work/rules" 2>/dev/null || has nft || return 0
+    sed 's/^/iptables=/' "$work/rules"
+  fi
+  say firewall known
 }
 
 ownership() {
@@ -127,10 +148,6 @@ file_facts() {
   done
   # Of a key, only its length leaves the node.
   if [ -r "$gossip_key_file" ]; then say gossip_key_bytes "$(tr -d '[:space:]' <"$gossip_key_file" | base64 -d 2>/dev/null | wc -c | tr -d ' ')"; fi
-  if [ -n "$registry_file" ] && [ -r "$registry_file" ]; then
-    if grep -qF "\"$registry_host\"" "$registry_file"; then say registry_listed yes; else say registry_listed no; fi
-  fi
-  if [ -n "$credential_helper" ]; then say credential_helper "$(command -v "docker-credential-$credential_helper" 2>/dev/null)"; fi
 }
 
 # Bash opens connections by itself; other tools for it are on few nodes.
@@ -180,8 +197,10 @@ look() {
   docker_engine
   tailnet
   listeners
+  firewall
   ownership
   file_facts
+  docker_config
   network
   public_address
   disks

@@ -1,6 +1,8 @@
 /** What was seen of a node. The checks judge it. */
 import type { X509Certificate } from "node:crypto";
 import type { ClockOffset } from "../../../systems/http";
+import type { BaseChain } from "../firewall/rules";
+import type { DockerConfig, HelperState } from "./docker-config";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";
@@ -9,6 +11,7 @@ export interface Listener {
   readonly port: number;
   /** Program that listens; undefined when it could not be seen. */
   readonly program: string | undefined;
+  readonly pid?: number;
 }
 
 export type FileFacts =
@@ -40,6 +43,8 @@ export type DockerFacts =
 
 export interface TailscaleFacts {
   readonly version: string;
+  /** Tailscale SSH answers port 22 of the tailnet address. */
+  readonly ssh?: boolean;
   /** Undefined when the daemon does not answer. */
   readonly self:
     | {
@@ -64,6 +69,10 @@ export interface NodeFacts {
   readonly synchronized: boolean | undefined;
   readonly missingTools: readonly string[];
   readonly addresses: readonly string[];
+  /** Interface names by address. */
+  readonly interfaces: ReadonlyMap<string, string>;
+  /** Undefined when the rules could not be read. */
+  readonly firewall: readonly BaseChain[] | undefined;
   /** Version by program; undefined when it is not installed. */
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;
@@ -81,9 +90,8 @@ export interface NodeFacts {
   readonly certificates: ReadonlyMap<string, readonly X509Certificate[]>;
   /** Length of the decoded gossip key; undefined when the file could not be read. */
   readonly gossipKeyBytes: number | undefined;
-  readonly registryListed: boolean | undefined;
-  /** Where the credential helper is; empty when it is not on the path. */
-  readonly credentialHelper: string | undefined;
+  readonly dockerConfig: DockerConfig | "invalid" | undefined;
+  readonly credentialHelpers: ReadonlyMap<string, HelperState>;
   /** By `host:port`; undefined when the node has no way to try. */
   readonly reach: ReadonlyMap<string, ReachState> | undefined;
   /** First bytes of each recursor's answer; undefined as above. */

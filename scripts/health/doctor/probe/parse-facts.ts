@@ -4,32 +4,18 @@ import { z } from "zod";
 import { mostReportedAddress } from "../../../systems/address-services";
 import type { ClockOffset } from "../../../systems/http";
 import { parseJson } from "../../../command/json";
+import { parseIptables } from "../firewall/iptables";
+import { parseNftables } from "../firewall/nftables";
+import type { BaseChain } from "../firewall/rules";
 import type { DiskFacts, DockerFacts, FileFacts, Listener, NodeFacts, ReachState, TailscaleFacts } from "./facts";
-import { BEGIN, END } from "./script";
-
-/** The script's output is not what it should be. */
-export class UnreadableFacts extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "UnreadableFacts";
-  }
-}
+import { parseDockerConfig, type HelperState } from "./docker-config";
+import { FactLines } from "./lines";
 
 /** @throws UnreadableFacts when the script did not come to its end */
 export function parseFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
-  const begin = lines.indexOf(BEGIN);
-  const end = lines.lastIndexOf(END);
-  if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not come to its end on the node");
-  const facts = new Map<string, string[]>();
-  for (const line of lines.slice(begin + 1, end)) {
-    const at = line.indexOf("=");
-    if (at > 0) facts.set(line.slice(0, at), [...(facts.get(line.slice(0, at)) ?? []), line.slice(at + 1)]);
-  }
-  const all = (name: string): string[] => facts.get(name) ?? [];
-  const one = (name: string): string | undefined => facts.get(name)?.[0];
-  const parts = (name: string): string[][] => all(name).map((value) => value.split("|"));
+  const facts = new FactLines(lines);
+  const { all, one, parts } = facts;
   const seen = one("network") === "known";
-  const helper = one("credential_helper");
 
   return {
     clock,
@@ -41,21 +27,23 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
     missingTools: parts("tool")
       .filter(([, there]) => there === "no")
       .map(([tool]) => tool),
-    addresses: all("address"),
+    addresses: parts("address").map(([address]) => address),
+    interfaces: new Map(parts("address").map(([address, name]) => [address, name])),
+    firewall: firewallFacts(facts),
     programs: Object.fromEntries(
       parts("program").map(([name, text]) => [name, /v?(\d+\.\d+\.\d+)/.exec(text ?? "")?.[1]]),
     ),
     docker: dockerFacts(parts("docker")[0], one("docker_registries")),
     dockerRoot: one("docker_root") || undefined,
-    tailscale: tailscaleFacts(one("tailscale"), one("tailscale_status")),
+    tailscale: tailscaleFacts(one("tailscale"), one("tailscale_status"), one("tailscale_ssh") === "yes"),
     listeners: one("listening") === "known" ? all("listener").flatMap((line) => listener(line)) : undefined,
     marked: one("marked") === "yes",
     foreign: one("ownership") === "known" ? [...new Set(all("foreign"))] : undefined,
     files: new Map(parts("file").map(([path, ...facts]) => [path, fileFacts(facts)])),
     certificates: new Map(parts("certificate").map(([path, pem]) => [path, certificatesOf(pem ?? "")])),
     gossipKeyBytes: one("gossip_key_bytes") === undefined ? undefined : Number(one("gossip_key_bytes")),
-    registryListed: { yes: true, no: false }[one("registry_listed") ?? ""],
-    credentialHelper: helper,
+    dockerConfig: parseDockerConfig(facts),
+    credentialHelpers: new Map(parts("credential_helper").map(([name, state]) => [name, state as HelperState])),
     reach: seen
       ? new Map(parts("reach").map(([host, port, state]) => [`${host}:${port}`, state as ReachState]))
       : undefined,
@@ -79,6 +67,16 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
       ]),
     ),
   };
+}
+
+function firewallFacts({ all, one }: FactLines): BaseChain[] | undefined {
+  const ruleset = one("nftables");
+  const nftables = ruleset === undefined ? [] : parseNftables(parseJson(ruleset));
+  if (one("firewall") !== "known" || !nftables) return undefined;
+  const iptables = parseIptables(all("iptables"));
+  // nft lists the rules of iptables too, but cannot decode their extensions.
+  const native = nftables.filter(({ name }) => !iptables.some((chain) => name === `ip filter ${chain.name}`));
+  return [...parseIptables(all("iptables_legacy")), ...iptables, ...native];
 }
 
 function dockerFacts(parts: readonly string[] | undefined, registries: string | undefined): DockerFacts | undefined {
@@ -114,13 +112,18 @@ const statusSchema = z.object({
   }),
 });
 
-function tailscaleFacts(version: string | undefined, status: string | undefined): TailscaleFacts | undefined {
+function tailscaleFacts(
+  version: string | undefined,
+  status: string | undefined,
+  ssh: boolean,
+): TailscaleFacts | undefined {
   if (version === undefined || version === "absent") return undefined;
   const parsed = statusSchema.safeParse(parseJson(status ?? ""));
   if (!parsed.success) return { version, self: undefined };
   const { DNSName, TailscaleIPs, KeyExpiry, Online } = parsed.data.Self;
   return {
     version,
+    ...(ssh ? { ssh } : {}),
     self: {
       name: DNSName.replace(/\.$/, ""),
       addresses: TailscaleIPs ?? [],
@@ -132,9 +135,9 @@ function tailscaleFacts(version: string | undefined, status: string | undefined)
 
 /** A line of `ss -lntup`: protocol, state, two queues, local address, peer, users. */
 function listener(line: string): Listener[] {
-  const match = /^(tcp|udp) \S+ \d+ \d+ (\S+):(\d+) \S+(?: users:\(\("([^"]+)")?/.exec(line);
+  const match = /^(tcp|udp) \S+ \d+ \d+ (\S+):(\d+) \S+(?: users:\(\("([^"]+)"(?:,pid=(\d+))?)?/.exec(line);
   if (!match) return [];
-  const [, protocol, address, port, program] = match;
+  const [, protocol, address, port, program, pid] = match;
   // `*` takes both families, and so does `::` of an old ss; `[::]` takes IPv6 alone.
   const all = ["*", "0.0.0.0", "::"].includes(address);
   return [
@@ -143,6 +146,7 @@ function listener(line: string): Listener[] {
       address: all ? "*" : address.replace(/%.*$/, ""),
       port: Number(port),
       program,
+      ...(pid ? { pid: Number(pid) } : {}),
     },
   ];
 }

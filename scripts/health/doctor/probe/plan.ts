@@ -2,7 +2,8 @@
 import { ownershipSettings } from "../../../../constructs/cluster/apply/ownership";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
-import type { AppNode, Environment } from "../../../../environments/schema";
+import { hasExistingConsul, type AppNode, type Environment } from "../../../../environments/schema";
+import { registryName } from "../../../systems/registry";
 import type { SshTarget } from "../../../systems/ssh";
 
 /** A node that exists and can be logged in to. */
@@ -10,7 +11,7 @@ export interface ProbedNode extends SshTarget {
   readonly role: "app" | "witness";
   /** Tailnet address that the node must have. */
   readonly address: string;
-  /** Full name in the tailnet; the environment does not know the witness's. */
+  /** Full name in the tailnet; the environment may not know the witness's. */
   readonly tailnetName?: string;
   readonly holdsData: boolean;
 }
@@ -30,8 +31,9 @@ export interface ProbePlan {
   readonly files: readonly string[];
   /** PEM files of authorities: public. */
   readonly certificates: readonly string[];
-  readonly gossipKeyFile: string;
-  readonly registryFile?: { readonly path: string; readonly host: string };
+  readonly gossipKeyFile?: string;
+  readonly registryHost: string;
+  readonly registryFile?: string;
   readonly credentialHelper?: string;
   /** Variables of the search for a foreign Nomad or Consul. */
   readonly ownership: Readonly<Record<string, string>>;
@@ -70,6 +72,7 @@ export function probedNodes(env: Environment): ProbedNode[] {
             name: witness.name,
             role: "witness" as const,
             address: witness.tailnetAddress,
+            ...(witness.tailnetName ? { tailnetName: witness.tailnetName } : {}),
             holdsData: false,
             user: witness.ssh.user,
             host: witness.ssh.host ?? witness.tailnetAddress,
@@ -99,6 +102,12 @@ export function consulSpeaksTls(env: Environment): boolean {
   return env.consul.address.startsWith("https:");
 }
 
+/** Whether the node needs Consul's gossip key and CA: for the agent that foundation installs, or to pass them to a new witness. */
+export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
+  const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
+  return !hasExistingConsul(env, node.name) || (onlySource && node.name === env.nodes[0].name);
+}
+
 export function endpointOf(url: string): Endpoint {
   const { hostname, port, protocol } = new URL(url);
   return { host: hostname, port: Number(port || (protocol === "https:" ? 443 : 80)) };
@@ -114,14 +123,16 @@ export function requiredEndpoints(
   env: Environment,
   node: ProbedNode,
 ): { readonly endpoint: Endpoint; readonly purpose: string }[] {
-  const consul = env.consul.servers.flatMap((host) => [
-    { endpoint: { host, port: CLUSTER_PORTS.consulRpc }, purpose: "Consul server, RPC" },
-    { endpoint: { host, port: CLUSTER_PORTS.consulSerfLan }, purpose: "Consul server, gossip" },
-  ]);
+  const consul = env.consul.servers
+    .filter((host) => host !== node.address)
+    .flatMap((host) => [
+      { endpoint: { host, port: CLUSTER_PORTS.consulRpc }, purpose: "Consul server, RPC" },
+      { endpoint: { host, port: CLUSTER_PORTS.consulSerfLan }, purpose: "Consul server, gossip" },
+    ]);
   if (node.role === "witness") return consul;
   return [
     ...consul,
-    { endpoint: endpointOf(env.vault.address), purpose: "Vault" },
+    ...(env.vault ? [{ endpoint: endpointOf(env.vault.address), purpose: "Vault" }] : []),
     { endpoint: registryEndpoint(env), purpose: "the registry" },
   ];
 }
@@ -146,28 +157,28 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
   const isApp = node.role === "app";
   const volumes = volumesRoot(env, node);
   const { registry } = env.images;
+  const installsConsul = !hasExistingConsul(env, node.name);
+  const consulFiles = needsConsulFiles(env, node);
   const authorities = [
-    ...(consulSpeaksTls(env) ? [env.consul.caFile] : []),
-    ...(isApp && env.vault.caFile ? [env.vault.caFile] : []),
+    ...(consulFiles && consulSpeaksTls(env) ? [env.consul.caFile] : []),
+    ...(isApp && env.vault?.caFile ? [env.vault.caFile] : []),
   ];
-  const registryFile =
-    isApp && registry.credentials.delivery === "node-file"
-      ? { path: registry.credentials.path, host: registry.host }
-      : undefined;
+  const registryFile = isApp && registry.credentials.delivery === "node-file" ? registry.credentials.path : undefined;
   return {
-    diskPaths: [env.nomad.dataDir, env.consul.dataDir, ...(volumes ? [volumes] : [])],
+    diskPaths: [env.nomad.dataDir, ...(installsConsul ? [env.consul.dataDir] : []), ...(volumes ? [volumes] : [])],
     // Backups are written in the background: nothing waits for their disk.
     syncPaths: [env.nomad.dataDir, ...(volumes && node.holdsData ? [volumes] : [])],
     files: [
-      env.consul.gossipKeyFile,
+      ...(consulFiles ? [env.consul.gossipKeyFile] : []),
       ...authorities,
       nomadPaths(env).certificate,
       ...HOST_KEY_FILES,
-      ...(registryFile ? [registryFile.path] : []),
+      ...(registryFile ? [registryFile] : []),
       ...(volumes ? [volumes] : []),
     ],
     certificates: [...authorities, nomadPaths(env).certificate],
-    gossipKeyFile: env.consul.gossipKeyFile,
+    ...(consulFiles ? { gossipKeyFile: env.consul.gossipKeyFile } : {}),
+    registryHost: registryName(registry.host),
     ...(registryFile ? { registryFile } : {}),
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }

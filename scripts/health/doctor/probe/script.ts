@@ -9,6 +9,7 @@ import { quoted } from "../../../../contracts/shell";
 import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
 import { PROGRAMS } from "../../../../constructs/cluster/paths";
 import { PROBE_BODY } from "./body";
+import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { Endpoint, ProbePlan } from "./plan";
 
 /** Round trips to read the clock. The shortest one counts, as in NTP. */
@@ -38,9 +39,9 @@ export function probeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
     ...plan.ownership,
     programs: PROGRAMS,
-    gossip_key_file: plan.gossipKeyFile,
-    registry_file: plan.registryFile?.path ?? "",
-    registry_host: plan.registryFile?.host ?? "",
+    gossip_key_file: plan.gossipKeyFile ?? "",
+    registry_file: plan.registryFile ?? "",
+    registry_host: plan.registryHost,
     credential_helper: plan.credentialHelper ?? "",
     dns_question: dnsQuestion(plan.resolvedName),
     address_by: plan.publicAddress?.by ? `--interface ${plan.publicAddress.by}` : "",
@@ -65,12 +66,13 @@ export function probeScript(plan: ProbePlan): string {
     list("recursors", plan.recursors.map(words)),
     list("address_urls", plan.publicAddress?.askedAt ?? []),
     FOREIGN_AGENTS,
+    DOCKER_CONFIG_PROBE,
     PROBE_BODY,
   ].join("\n");
 }
 
 /** A DNS query for an A record (RFC 1035), as octal escapes for printf. Its id is "gv". */
-function dnsQuestion(name: string): string {
+export function dnsQuestion(name: string): string {
   const labels = name.split(".").flatMap((label) => [label.length, ...Buffer.from(label, "ascii")]);
   const bytes = [0x67, 0x76, 0x01, 0x00, 0, 1, 0, 0, 0, 0, 0, 0, ...labels, 0, 0, 1, 0, 1];
   return bytes.map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");

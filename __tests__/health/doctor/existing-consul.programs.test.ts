@@ -1,0 +1,165 @@
+/** The real Consul, in a network namespace: a default server fails, and passes after exactly the commands that doctor prints. */
+import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseEnvironment } from "../../../environments/parse";
+import type { Outcome } from "../../../scripts/command/outcome";
+import {
+  consulDnsOutcome,
+  consulSettingsOutcome,
+  consulTokensOutcome,
+} from "../../../scripts/health/doctor/checks/node-consul";
+import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
+import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import { BEGIN, END } from "../../../scripts/health/doctor/probe/script";
+import { colocated } from "../../environments/colocated";
+import { describeUnless } from "../../systems/terraform/terraform";
+
+const UNSHARE = ["--user", "--map-root-user", "--net"];
+const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0;
+const missing = !works("consul", "version")
+  ? "consul is not installed"
+  : !works("unshare", ...UNSHARE, "sh", "-c", "ip link set lo up && ss -l")
+    ? "no network namespace with iproute2 can be created"
+    : undefined;
+
+describeUnless(missing, "an existing Consul server", () => {
+  const parsed = parseEnvironment("production", colocated);
+  const env = { ...parsed, consul: { ...parsed.consul, recursors: ["127.0.0.9"] } };
+  // The namespace has no route out: the address exists on its loopback alone.
+  const node = { name: "server-1", address: "100.127.0.1", role: "app" } as const;
+  let folder: string;
+  let namespace: ChildProcess;
+  let agent: ChildProcess | undefined;
+  let token: string | undefined;
+  const enter = (): string[] => ["--target", `${namespace.pid}`, "--user", "--net", "--preserve-credentials"];
+
+  function shell(script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const options = { env: { PATH: process.env.PATH, ...variables } };
+      const child = execFile("nsenter", [...enter(), "sh", "-s"], options, (error, output) =>
+        error ? reject(error) : resolve(output),
+      );
+      child.stdin?.end(script);
+    });
+  }
+
+  async function waitFor(command: string): Promise<string> {
+    for (const deadline = Date.now() + 60_000; ; await sleep(200)) {
+      try {
+        return await shell(command);
+      } catch (error) {
+        if (Date.now() > deadline) throw error;
+      }
+    }
+  }
+
+  async function stop(): Promise<void> {
+    if (agent?.kill("SIGKILL")) await once(agent, "exit");
+  }
+
+  async function restart(): Promise<void> {
+    await stop();
+    agent = spawn("nsenter", [...enter(), "consul", "agent", "-config-dir", "config"], {
+      cwd: folder,
+      stdio: "ignore",
+    });
+    await waitFor("curl -sf http://127.0.0.1:8500/v1/status/leader | grep -q 8300");
+  }
+
+  async function doctor(): Promise<Record<"settings" | "tokens" | "dns", Outcome>> {
+    const sockets = (await shell("ss -lntup")).split("\n").map((line) => `listener=${line.replace(/\s+/g, " ")}`);
+    const { listeners = [] } = parseFacts([BEGIN, "listening=known", ...sockets, END], undefined);
+    const run = async (script: string): Promise<string[]> => {
+      const output = await shell(script);
+      for (const secret of [...storedSecrets(), ...(token ? [token] : [])]) expect(output).not.toContain(secret);
+      return output.split("\n");
+    };
+    const seen = await readConsulAgent(run, { node, domain: "consul", listeners, token });
+    return {
+      settings: consulSettingsOutcome(env, node, seen),
+      tokens: consulTokensOutcome(node, seen),
+      dns: consulDnsOutcome(env, node, seen),
+    };
+  }
+
+  function storedSecrets(): string[] {
+    try {
+      return Object.values(JSON.parse(readFileSync(join(folder, "data/acl-tokens.json"), "utf8")));
+    } catch {
+      return [];
+    }
+  }
+
+  async function apply(outcome: Outcome): Promise<void> {
+    if (outcome.verdict !== "fail") throw new Error(`nothing to apply: ${outcome.detail}`);
+    const commands = outcome.mend.split("\n").slice(1).join("\n");
+    await shell(`set -e\nsudo() { "$@"; }\n${commands}\n`, token ? { CONSUL_HTTP_TOKEN: token } : {});
+  }
+
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), "gvfx-consul-"));
+    const setUp = `ip link set lo up && ip address add ${node.address}/32 dev lo && echo ready && exec cat`;
+    namespace = spawn("unshare", [...UNSHARE, "sh", "-c", setUp]);
+    await once(namespace.stdout!, "data");
+    mkdirSync(join(folder, "config"));
+    const config = { server: true, bootstrap_expect: 1, data_dir: "data", bind_addr: node.address, node_name: "old" };
+    writeFileSync(join(folder, "config/consul.json"), JSON.stringify({ ...config, disable_update_check: true }));
+  });
+
+  afterAll(async () => {
+    await stop();
+    namespace.kill("SIGKILL");
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  test("fails with its defaults, and passes after the printed commands, with its data kept", async () => {
+    await restart();
+    await shell("consul kv put theirs kept");
+    const first = await doctor();
+    expect(first).toMatchObject({
+      settings: { verdict: "fail" },
+      tokens: { verdict: "fail" },
+      dns: { verdict: "fail" },
+    });
+    expect(first.settings.detail.replace("needs ", "").split(", ").sort()).toEqual([
+      "acl.default_policy",
+      "acl.enable_token_persistence",
+      "acl.enabled",
+      "addresses.dns",
+      "addresses.http",
+      "node_name",
+      "performance.raft_multiplier",
+      "ports.dns",
+      "recursors",
+      "telemetry.prometheus_retention_time",
+    ]);
+
+    await apply(first.settings);
+    await restart();
+    expect((await doctor()).settings).toMatchObject({
+      verdict: "inconclusive",
+      mend: expect.stringContaining("consul acl bootstrap"),
+    });
+
+    token = JSON.parse(await waitFor("consul acl bootstrap -format json")).SecretID;
+    expect(await doctor()).toMatchObject({
+      settings: { verdict: "pass" },
+      tokens: { verdict: "fail", detail: expect.stringContaining("agent or dns") },
+      dns: { verdict: "fail", detail: expect.stringContaining("has no address") },
+    });
+
+    await apply(first.tokens);
+    await restart();
+    expect(await doctor()).toMatchObject({
+      settings: { verdict: "pass" },
+      tokens: { verdict: "pass" },
+      dns: { verdict: "pass" },
+    });
+    expect(storedSecrets()).toHaveLength(2);
+    expect(await shell("consul kv get theirs", { CONSUL_HTTP_TOKEN: token! })).toBe("kept\n");
+  });
+});

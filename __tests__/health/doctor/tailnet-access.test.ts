@@ -1,0 +1,99 @@
+/** The tailnet of three existing machines and a laptop before the first deploy, against a double of Tailscale's API. */
+import { onTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
+import { parseEnvironment } from "../../../environments/parse";
+import { lockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
+import { allChecks } from "../../../scripts/health/doctor/command";
+import { colocated } from "../../environments/colocated";
+import { runCheck } from "./doubles/run-check";
+import { startDouble, type Double } from "./doubles/server";
+import { device, SECRETS, tailscale, tailscaleState, type TailscaleState } from "./doubles/services";
+
+const parsed = onTailnet(parseEnvironment("production", colocated));
+const withTailnet = (change: Partial<TailnetEnvironment["tailnet"]>): TailnetEnvironment => ({
+  ...parsed,
+  tailnet: { ...parsed.tailnet, oauthClientTag: "tag:automation", ...change },
+});
+const env = withTailnet({});
+const inDays = (days: number): string => new Date(Date.now() + days * 86_400_000).toISOString();
+
+let state: TailscaleState;
+let double: Double;
+const check = (id: string, environment = env) =>
+  runCheck(
+    environment,
+    `tailnet.${id}`,
+    { tailscale: { clientId: "client", clientSecret: SECRETS.oauth } },
+    { apis: { tailscale: double.url, vultr: "http://127.0.0.1:1" } },
+  );
+
+beforeAll(async () => {
+  double = await startDouble((request) => tailscale(state)(request));
+});
+beforeEach(() => {
+  const devices = [...env.nodes, env.witness, { name: "laptop", ...env.legacy.host }].map(
+    ({ name, tailnetAddress }) => ({
+      ...device(name, tailnetAddress!),
+      keyExpiryDisabled: false,
+      expires: inDays(90),
+    }),
+  );
+  state = { ...tailscaleState(), devices, scopes: ["policy_file", "devices:core", "dns"] };
+});
+afterAll(() => double.close());
+
+const ids = allChecks(env, { forDeploy: true }).map(({ id }) => id);
+
+test("nothing is checked of Vault, a gossip key or Consul's CA", () => {
+  expect(ids.filter((id) => /vault|gossip|consul-authority|tailnet\.consul/.test(id))).toEqual([]);
+});
+
+test.each(ids.flatMap((id) => /^tailnet\.(?!ssh)(.+)/.exec(id)?.[1] ?? []))(
+  "%s passes with untagged devices whose keys expire",
+  async (id) => expect(await check(id)).toMatchObject({ verdict: "pass" }),
+);
+
+test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
+  [
+    "a read-only scope",
+    "scopes",
+    (s) => (s.scopes = ["policy_file:read", "devices:core", "dns"]),
+    /lacks policy_file$/,
+  ],
+  ["a client with another tag", "client-tag", (s) => (s.clientTags = ["tag:ci"]), /does not have tag:automation/],
+  ["a node's tag of another owner", "client-tag", (s) => (s.devices[0].tags = ["tag:media"]), /not own tag:media/],
+  ["a tagged laptop", "legacy.tag", (s) => (s.devices[3].tags = ["tag:media"]), /no user identity/],
+  ["a laptop whose key expires soon", "legacy.key", (s) => (s.devices[3].expires = inDays(3)), /ends/],
+  ["a node whose key has expired", "witness.key", (s) => (s.devices[2].expires = inDays(-1)), /ends/],
+  ["the default policy", "policy", (s) => (s.policy = { ACLs: [{ Src: ["*"], Dst: ["*:*"] }] }), /every device/],
+])("%s fails", async (_what, id, plant, detail) => {
+  plant(state);
+  expect(await check(id)).toMatchObject({ verdict: "fail", detail: expect.stringMatching(detail) });
+});
+
+test("an OAuth client needs its tag in the environment file", async () => {
+  expect(await check("client-tag", withTailnet({ oauthClientTag: undefined }))).toMatchObject({ verdict: "fail" });
+});
+
+test("a witness that foundation does not tag needs its tags, and the scope for an auth key", async () => {
+  const unnamed = { ...env, witness: { ...env.witness, tailnetName: undefined } };
+  expect(await check("witness.tag", unnamed)).toMatchObject({ mend: expect.stringContaining("witness.tailnetName") });
+  expect(await check("scopes", unnamed)).toMatchObject({
+    verdict: "fail",
+    detail: expect.stringContaining("auth_keys"),
+  });
+});
+
+test("a legacy host needs its tag once the policy defines it", async () => {
+  const tagged = withTailnet({ legacyIdentity: "tag" });
+  expect(await check("legacy.tag", tagged)).toMatchObject({ verdict: "pass" });
+  state.policy = { grants: [], tagOwners: { "tag:gvfx-legacy": [] } };
+  expect(await check("legacy.tag", tagged)).toMatchObject({ verdict: "fail" });
+});
+
+test.each([
+  [[], "autogroup:self", "pass"],
+  [["server-1"], "autogroup:self", "fail"],
+  [["server-1"], "tag:nomad-server", "pass"],
+])("Tailscale SSH on %j with a rule for %s: %s", (serving, dst, verdict) => {
+  expect(lockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
+});

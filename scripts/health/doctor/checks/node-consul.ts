@@ -1,0 +1,100 @@
+/** Node: does the operator's own Consul agent have what the platform needs? */
+import { CLUSTER_PORTS } from "../../../../contracts/services";
+import type { Environment } from "../../../../environments/schema";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { ConsulAgent, ReadableAgent, TokenRole } from "../existing-consul/agent";
+import { missingUnitSettings, settingsCommands, tokenCommands } from "../existing-consul/fix";
+import { deniesByDefault, missingSettings } from "../existing-consul/settings";
+import type { ProbedNode } from "../probe/plan";
+import { MIN_EXISTING_CONSUL } from "../thresholds";
+import { compareVersions } from "../versions";
+
+type Node = Pick<ProbedNode, "name" | "address" | "role">;
+
+export function consulSettingsOutcome(env: Environment, node: Node, agent: ConsulAgent): Outcome {
+  if (agent.state !== "readable") return unreadable(node, agent.state);
+  const unusable = unusableAgent(env, node, agent);
+  if (unusable) return unusable;
+  const settings = missingSettings(env, node, agent);
+  const missing = [...Object.keys(settings), ...missingUnitSettings(agent.process)];
+  const { Version, ServerMode } = agent.config;
+  if (missing.length === 0) return pass(`Consul ${Version}, ${ServerMode ? "server" : "client"}`);
+  return fail(
+    `needs ${missing.join(", ")}`,
+    [`On ${node.name}, and on one node at a time:`, ...settingsCommands(agent, settings)].join("\n"),
+  );
+}
+
+/** Problems that no added setting fixes. */
+function unusableAgent({ consul }: Environment, { name }: Node, { config }: ReadableAgent): Outcome | undefined {
+  if (config.DevMode)
+    return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
+  if (compareVersions(config.Version, MIN_EXISTING_CONSUL) < 0)
+    return fail(
+      `Consul ${config.Version} has no DNS token`,
+      `Upgrade Consul to ${MIN_EXISTING_CONSUL} or later, servers first`,
+    );
+  if (config.Datacenter !== consul.datacenter)
+    return fail(
+      `is in datacenter ${config.Datacenter}, not ${consul.datacenter}`,
+      `Set consul.datacenter to "${config.Datacenter}" in the environment file`,
+    );
+  const domains = [config.DNSDomain, config.DNSAltDomain].map((domain) => domain.replace(/\.$/, ""));
+  if (!domains.includes(consul.domain))
+    return fail(
+      `serves the domain ${domains[0]}, not ${consul.domain}`,
+      `Set consul.domain to "${domains[0]}" in the environment file`,
+    );
+  return undefined;
+}
+
+export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
+  if (agent.state !== "readable") return unreadable(node, agent.state);
+  const enforced = deniesByDefault(agent.config);
+  // Until then every token seems to have every right.
+  const stored = enforced ? agent.storedTokens : [];
+  const missing = (["agent", "dns"] satisfies TokenRole[]).filter((role) => !stored.includes(role));
+  if (missing.length === 0) return pass("agent and DNS tokens are stored");
+  const first = enforced ? "" : "once all nodes have their settings and ACLs are bootstrapped, ";
+  return fail(
+    `has no stored ${missing.join(" or ")} token with the needed rights`,
+    [
+      `On ${node.name}, ${first}with a management token in CONSUL_HTTP_TOKEN:`,
+      ...tokenCommands(node.name, missing),
+    ].join("\n"),
+  );
+}
+
+export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: Node, agent: ConsulAgent): Outcome {
+  if (agent.state !== "readable") return unreadable(node, agent.state);
+  const name = `consul.service.${consul.domain}`;
+  const endpoints = ["127.0.0.1", node.address].map((host) => `${host}:${CLUSTER_PORTS.dns}`);
+  const problems = endpoints.flatMap((endpoint) => {
+    const header = agent.dnsAnswers.get(endpoint) ?? [];
+    if (header.length < 8) return [`does not answer on ${endpoint}`];
+    return header[6] * 256 + header[7] > 0 ? [] : [`has no address for ${name} on ${endpoint}`];
+  });
+  return problems.length === 0
+    ? pass(`${name} resolves on ${endpoints.join(" and ")}`)
+    : fail(problems.join("; "), `Apply the agent's settings and tokens, then on ${node.name}: dig @127.0.0.1 ${name}`);
+}
+
+function unreadable({ name }: Node, state: Exclude<ConsulAgent["state"], "readable">): Outcome {
+  switch (state) {
+    case "absent":
+      return fail(
+        "no Consul agent is running, and the environment says that the node has its own",
+        `On ${name}: sudo systemctl start consul; or correct consul.servers or consul.existingAgents in the environment file`,
+      );
+    case "no-api":
+      return fail(
+        "the agent has no HTTP API that works without a client certificate",
+        `On ${name}, add ports { http = ${CLUSTER_PORTS.consulHttp} } and addresses { http = "127.0.0.1" } to the agent's configuration, restart it, and run gvfx doctor again`,
+      );
+    case "denied":
+      return inconclusive(
+        "not checked: the agent shows its settings only to a valid token with agent:read",
+        "export CONSUL_HTTP_TOKEN=<management token>; if there is none yet, on a Consul server: consul acl bootstrap",
+      );
+  }
+}

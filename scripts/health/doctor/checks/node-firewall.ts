@@ -1,0 +1,102 @@
+/** Node: does a host firewall block the platform's ports, for the other nodes or for the node's own containers? */
+import { CLUSTER_PORTS, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
+import type { Environment } from "../../../../environments/schema";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { GRANT_SUDO } from "../check";
+import { accepts, type BaseChain, type Packet } from "../firewall/rules";
+import type { NodeFacts } from "../probe/facts";
+import type { ProbedNode } from "../probe/plan";
+import { portUses } from "./node-ports";
+
+/** Docker's default bridge, and a container on it. */
+const BRIDGE = "docker0";
+const CONTAINER = "172.17.0.2";
+
+export function firewallOutcome(env: Environment, node: ProbedNode, { firewall, interfaces }: NodeFacts): Outcome {
+  if (!firewall) return inconclusive("the firewall rules could not be read", `${GRANT_SUDO}; sudo nft list ruleset`);
+  const tailnet = interfaces.get(node.address) ?? "tailscale0";
+  const packets = neededPackets(env, node, tailnet);
+  const withVerdict = (verdict: false | undefined): Finding[] =>
+    firewall.flatMap((chain) =>
+      [tailnet, BRIDGE].flatMap((from) => {
+        const found = packets.filter((packet) => packet.inInterface === from && accepts(chain, packet) === verdict);
+        return found.length > 0 ? [{ chain, from, packets: found }] : [];
+      }),
+    );
+  const fix = (findings: readonly Finding[]): string =>
+    [`On ${node.name}:`, ...new Set(findings.flatMap((finding) => allowCommands(node, finding)))].join("\n");
+  const [blocked, unknown] = [withVerdict(false), withVerdict(undefined)];
+  if (blocked.length > 0) return fail(describe(blocked, "blocks"), fix(blocked));
+  if (unknown.length > 0) return inconclusive(describe(unknown, "may block"), fix(unknown));
+  return pass(`the platform's ports are open on ${tailnet}`);
+}
+
+interface Finding {
+  readonly chain: BaseChain;
+  readonly from: string;
+  readonly packets: readonly Packet[];
+}
+
+function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Packet[] {
+  const { address: destination } = node;
+  const peers = [...env.nodes, env.witness].flatMap(({ tailnetAddress }) =>
+    tailnetAddress && tailnetAddress !== destination ? [tailnetAddress] : [],
+  );
+  const uses = portUses(env, node);
+  const tcp = (port: number) => ({ protocol: "tcp" as const, port });
+  const agents = [
+    ...uses.filter(({ published }) => !published),
+    ...(env.consul.servers.includes(destination) ? [tcp(CLUSTER_PORTS.consulRpc)] : []),
+  ];
+  const isApp = node.role === "app";
+  const published = isApp
+    ? [...uses.filter((use) => use.published), ...Object.values(NOMAD_DYNAMIC_PORTS).map(tcp)]
+    : [];
+  // Docker does not forward a container's connection to its own node: its proxy takes it as input.
+  const local = isApp
+    ? [...agents.filter(({ port }) => port === CLUSTER_PORTS.dns || port === CLUSTER_PORTS.consulHttp), ...published]
+    : [];
+  return [
+    ...peers.flatMap((source) => [
+      ...agents.map(({ protocol, port }) => ({ protocol, port, source, destination, inInterface: tailnet })),
+      ...published.map(({ port }) => ({
+        ...tcp(port),
+        source,
+        destination: CONTAINER,
+        inInterface: tailnet,
+        outInterface: BRIDGE,
+      })),
+    ]),
+    ...local.map(({ protocol, port }) => ({ protocol, port, source: CONTAINER, destination, inInterface: BRIDGE })),
+  ];
+}
+
+function describe(findings: readonly Finding[], verb: string): string {
+  return findings
+    .map(({ chain, from, packets }) => {
+      const ports = [...new Set(packets.map(({ protocol, port }) => `${port}/${protocol}`))];
+      return `${chain.manager} (${chain.name}) ${verb} ${ports.join(", ")} from ${from}`;
+    })
+    .join("; ");
+}
+
+/** The whole tailnet interface is opened, because the tailnet's policy already filters it by port. */
+function allowCommands({ address }: ProbedNode, { chain: { manager, hook, name }, from }: Finding): string[] {
+  const only = (clause: string): string => (from === BRIDGE ? ` ${clause} ${address}` : "");
+  switch (manager) {
+    case "ufw":
+      return [`sudo ufw ${hook === "forward" ? "route " : ""}prepend allow in on ${from}${only("to")}`];
+    case "firewalld":
+      return ["--permanent ", ""].map((when) => `sudo firewall-cmd ${when}--zone=trusted --change-interface=${from}`);
+    case "nftables":
+      return [
+        "# Add the same to /etc/nftables.conf, or the next boot loses it.",
+        `sudo nft insert rule ${name} iifname ${from}${only("ip daddr")} accept`,
+      ];
+    case "iptables":
+      return [
+        "# Add the same to the saved rules (/etc/iptables/rules.v4), or the next boot loses it.",
+        `sudo iptables -I ${name} -i ${from}${only("-d")} -j ACCEPT`,
+      ];
+  }
+}

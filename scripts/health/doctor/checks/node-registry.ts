@@ -1,0 +1,56 @@
+/** Node: can Nomad's Docker driver log in to the registry? It reads a config file differently from Docker (drivers/docker/utils.go). */
+import type { Environment } from "../../../../environments/schema";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { registryOfKey } from "../../../systems/docker-config";
+import { DOCKER_HUB, registryName } from "../../../systems/registry";
+import { GRANT_SUDO } from "../check";
+import type { NodeFacts } from "../probe/facts";
+import type { ProbedNode } from "../probe/plan";
+import { secretFile } from "./node-files";
+
+/** The only key under which the driver finds Docker Hub. */
+// oxlint-disable-next-line gvfx/api-paths -- a key of the file, which is never requested
+const HUB_KEY = "https://index.docker.io/v1/";
+
+export function registryCredentialsOutcome(
+  { images }: Pick<Environment, "images">,
+  node: ProbedNode,
+  { files, dockerConfig, credentialHelpers }: NodeFacts,
+): Outcome {
+  const { host, credentials } = images.registry;
+  const helperOutcome = (helper: string, otherwise = ""): Outcome => {
+    const program = `docker-credential-${helper}`;
+    const state = credentialHelpers.get(helper) ?? "absent";
+    if (state === "answers") return pass(`${program} has a login for ${host}`);
+    return fail(
+      `cannot pull: ${program} ${state === "absent" ? "is not on root's PATH" : `gives root no login for ${host}`}`,
+      `On ${node.name}: install ${program} into /usr/local/bin, and configure it for root${otherwise}`,
+    );
+  };
+  if (credentials.delivery === "none") return pass(`${host} needs none, the environment says`);
+  if (credentials.delivery === "credential-helper") return helperOutcome(credentials.helper);
+
+  const { path } = credentials;
+  const isHub = registryName(host) === DOCKER_HUB;
+  const key = isHub ? HUB_KEY : host;
+  const content = `{"auths":{"${key}":{"auth":"<base64 of user:password>"}}}`;
+  const fix = `On ${node.name}, write ${path} with mode 0600: ${content}`;
+  const wrong = secretFile(path, files.get(path), fix);
+  if (wrong) return wrong;
+  if (dockerConfig === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
+  if (dockerConfig === "invalid")
+    return fail(`cannot pull: ${path} is not a Docker config file (JSON in UTF-8, without a byte order mark)`, fix);
+
+  const { auths, credHelpers, credsStore } = dockerConfig;
+  const entry = auths?.[key] ?? Object.entries(auths ?? {}).find(([k]) => !isHub && registryOfKey(k) === host)?.[1];
+  if (entry?.identitytoken)
+    return fail(`cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`, fix);
+  if (entry?.auth || entry?.password) return pass(`${path}, for ${host}`);
+  // The driver takes even an empty entry, and then asks no helper.
+  if (entry)
+    return fail(`cannot pull: ${path} has no password for ${host}; docker login left it in a credential helper`, fix);
+  const helper = credHelpers?.[key] || credsStore;
+  return helper
+    ? helperOutcome(helper, `; or write ${path} as ${content}`)
+    : fail(`cannot pull: ${path} has no entry for ${key}`, fix);
+}

@@ -1,0 +1,106 @@
+/** What would stop foundation in the tailnet: the rights of the credentials, and rules of the operator's policy. */
+import { z } from "zod";
+import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
+import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../constructs/tailnet/requirements";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";
+
+const OAUTH_CLIENTS = "In the admin console (Settings, Trust credentials), create an OAuth client";
+const ADMINISTRATOR = "an API key needs no scopes or tags";
+
+export async function scopesOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+  const granted = await tailscale.scopes();
+  if (!granted) return acceptedKey(tailscale);
+  const needed = requiredScopes(env);
+  const missing = granted.includes("all") ? [] : needed.filter((scope) => !granted.includes(scope));
+  const fix = `${OAUTH_CLIENTS} with write access to ${needed.join(", ")}`;
+  if (granted.length === 0) return inconclusive("the OAuth service did not list the client's scopes", fix);
+  return missing.length === 0 ? pass(needed.join(", ")) : fail(`the OAuth client lacks ${missing.join(", ")}`, fix);
+}
+
+/** An OAuth client may assign only its own tags and the tags that those own. */
+export async function clientTagOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+  const granted = await tailscale.scopes();
+  if (!granted) return acceptedKey(tailscale);
+  const { oauthClientTag: tag } = env.tailnet;
+  if (tag === undefined)
+    return fail(
+      "tailnet.oauthClientTag is not set, so the OAuth client could not tag the nodes",
+      "Set tailnet.oauthClientTag in the environment file to the client's tag",
+    );
+  if (!(await tailscale.hasTag(tag)))
+    return fail(
+      `the OAuth client does not have ${tag}`,
+      `${OAUTH_CLIENTS} with that tag, or correct tailnet.oauthClientTag in the environment file`,
+    );
+  // The API replaces a device's tags as a whole, so the client assigns the existing ones again.
+  const [devices, live] = await Promise.all([tailscale.devices(), tailscale.policy()]);
+  const owners = z.record(z.string(), z.array(z.string()).nullable()).parse(candidatePolicy(env, live).tagOwners);
+  const present = taggedByFoundation(env).flatMap((tagging) => tagsOf(tagging, devices));
+  const unowned = [...new Set(present)].filter((other) => other !== tag && !owners[other]?.includes(tag));
+  return unowned.length === 0
+    ? pass(tag)
+    : fail(
+        `${tag} does not own ${unowned.join(", ")}, which the nodes already have and keep`,
+        `In the tailnet's policy, add "${tag}" to the tagOwners of ${unowned.join(", ")}`,
+      );
+}
+
+async function acceptedKey(tailscale: TailscaleClient): Promise<Outcome> {
+  await tailscale.policy();
+  return pass(ADMINISTRATOR);
+}
+
+/**
+ * SSH rules for a user's devices stop matching a device once it has a tag.
+ * @param servingSsh names of the nodes that the operator reaches through Tailscale SSH
+ */
+export function lockoutOutcome(
+  env: TailnetEnvironment,
+  servingSsh: readonly string[],
+  devices: readonly TailnetDevice[],
+  live: LivePolicy,
+): Outcome {
+  const targets = rulesOf(live).ssh.flatMap(({ dst }) => dst);
+  const locked = taggedByFoundation(env).filter(
+    (tagging) =>
+      servingSsh.includes(tagging.name) &&
+      tagsOf(tagging, devices).length === 0 &&
+      ![...tagging.tags, "autogroup:tagged"].some((tag) => targets.includes(tag)),
+  );
+  if (locked.length === 0)
+    return pass(servingSsh.length === 0 ? "no node uses Tailscale SSH" : "its rules still apply");
+  return fail(
+    `Tailscale SSH has no rule for the tags that ${locked.map(({ name }) => name).join(", ")} will get: the deploy would lock you out`,
+    `Add an ssh rule with "dst": ["${locked[0].tags[0]}"] to the tailnet's policy; or start sshd on each node, then: sudo tailscale set --ssh=false`,
+  );
+}
+
+/** The rule that a new tailnet starts with. */
+export function hasAllowAllRule(live: LivePolicy): boolean {
+  const { acls, grants } = rulesOf(live);
+  return [...acls, ...grants].some(
+    ({ src, dst, ip, proto }) =>
+      src.includes("*") && !proto && (dst.includes("*:*") || (dst.includes("*") && ip.includes("*"))),
+  );
+}
+
+const selectors = z.array(z.string()).catch([]);
+const section = z
+  .array(z.object({ src: selectors, dst: selectors, ip: selectors, proto: z.string().optional() }))
+  .catch([]);
+const rulesSchema = z.object({ acls: section, grants: section, ssh: section });
+
+/** Tailscale reads keys without regard to case. */
+function rulesOf(live: LivePolicy): z.output<typeof rulesSchema> {
+  return rulesSchema.parse(JSON.parse(JSON.stringify(live).toLowerCase()));
+}
+
+function taggedByFoundation(env: TailnetEnvironment): DeviceTagging[] {
+  return requiredTags(env).filter(({ taggedBy }) => taggedBy === "foundation");
+}
+
+function tagsOf({ address }: DeviceTagging, devices: readonly TailnetDevice[]): readonly string[] {
+  return devices.find(({ addresses }) => addresses.includes(address))?.tags ?? [];
+}

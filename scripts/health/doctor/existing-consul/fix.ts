@@ -1,0 +1,84 @@
+/** Shell commands that give the operator's Consul agent what it lacks. Doctor prints them and never runs them. */
+import { CLUSTER_PORTS } from "../../../../contracts/services";
+import { quoted } from "../../../../contracts/shell";
+import type { AgentProcess, ReadableAgent, TokenRole } from "./agent";
+import { formatHcl, type Settings } from "./settings";
+
+const CAPABILITY = "CAP_NET_BIND_SERVICE";
+const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
+  node_name: "node",
+  "ports.http": "http-port",
+  "ports.dns": "dns-port",
+};
+
+/** Lines for the `[Service]` section of the agent's unit. */
+export function missingUnitSettings({ leavesOnStop, mayBindDnsPort, mayGainCapability }: AgentProcess): string[] {
+  return [
+    ...(mayBindDnsPort ? [] : [`AmbientCapabilities=${CAPABILITY}`]),
+    ...(mayBindDnsPort || mayGainCapability ? [] : [`CapabilityBoundingSet=${CAPABILITY}`]),
+    ...(leavesOnStop ? ["ExecStop="] : []),
+  ];
+}
+
+export function settingsCommands({ config, process }: ReadableAgent, settings: Settings): string[] {
+  const flags = Object.keys(settings).flatMap((path) =>
+    process.flags.includes(OVERRIDING_FLAGS[path]) ? [`-${OVERRIDING_FLAGS[path]}`] : [],
+  );
+  const notes = [
+    "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
+    ("acl.enabled" in settings || "acl.default_policy" in settings) &&
+      "With default deny, every other user of this Consul needs a token too (docs/existing-consul.md).",
+    "ports.dns" in settings && config.DNSPort > 0 && `Clients of DNS port ${config.DNSPort} must move to port 53.`,
+    "ports.http" in settings &&
+      config.HTTPPort > 0 &&
+      `Clients of HTTP port ${config.HTTPPort} must move to port 8500.`,
+    flags.length > 0 && `Remove ${flags.join(" and ")} from the agent's command line: flags override files.`,
+  ];
+  return [
+    ...notes.filter((note) => note !== false).map((note) => `# ${note}`),
+    ...(Object.keys(settings).length > 0 ? writeConfig(process, formatHcl(settings)) : []),
+    ...restart(process),
+  ];
+}
+
+/** A new file that sorts last, so it overrides the operator's files and replaces none. */
+function writeConfig({ configDir, configFiles }: AgentProcess, hcl: readonly string[]): string[] {
+  const dir = (configDir ?? "/etc/consul.d").replace(/\/+$/, "");
+  const used = configFiles.map((file) => Number(/\/zz-gvfx-(\d+)\.hcl$/.exec(file)?.[1] ?? 0));
+  const file = `${dir}/zz-gvfx-${Math.max(0, ...used) + 1}.hcl`;
+  return [
+    ...(configDir ? [] : [`# Add -config-file=${file} to the end of the agent's command line.`]),
+    `sudo install -D -m 0644 /dev/stdin ${quoted(file)} <<'EOF'`,
+    ...hcl,
+    "EOF",
+  ];
+}
+
+function restart(process: AgentProcess): string[] {
+  const { unit, mayBindDnsPort, executable } = process;
+  if (!unit)
+    return [...(mayBindDnsPort ? [] : [`sudo setcap ${CAPABILITY}=+ep ${quoted(executable)}`]), "# Restart the agent."];
+  const lines = missingUnitSettings(process);
+  const folder = `/etc/systemd/system/${unit}.d`;
+  const dropIn = [
+    `sudo mkdir -p ${folder}`,
+    `sudo tee -a ${folder}/zz-gvfx.conf >/dev/null <<'EOF'`,
+    "[Service]",
+    ...lines,
+    "EOF",
+    "sudo systemctl daemon-reload",
+  ];
+  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`];
+}
+
+/** The secret goes from one command to the next without being printed. */
+export function tokenCommands(name: string, roles: readonly TokenRole[]): string[] {
+  const policies = { agent: `-templated-policy builtin/node -var name:${name}`, dns: "-templated-policy builtin/dns" };
+  return [
+    `export CONSUL_HTTP_ADDR=http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
+    ...roles.map(
+      (role) =>
+        `consul acl set-agent-token ${role} "$(consul acl token create -description '${role} token of ${name}' ${policies[role]} | awk '/^SecretID:/ { print $2 }')"`,
+    ),
+  ];
+}

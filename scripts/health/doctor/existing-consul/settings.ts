@@ -1,0 +1,94 @@
+/** The settings that the operator's Consul agent still lacks. docs/existing-consul.md gives the reason for each. */
+import { CLUSTER_PORTS } from "../../../../contracts/services";
+import type { Environment } from "../../../../environments/schema";
+import type { ProbedNode } from "../probe/plan";
+import type { AgentConfig, ReadableAgent } from "./agent";
+
+export type SettingValue = string | number | boolean | readonly string[];
+/** By HCL path, such as `acl.enabled`. */
+export type Settings = Readonly<Record<string, SettingValue>>;
+
+type Node = Pick<ProbedNode, "name" | "address" | "role">;
+
+const WILDCARDS = ["0.0.0.0", "[::]"];
+/** A follower notices a lost leader within two heartbeat timeouts, and the election may take a third. */
+const TIMEOUTS_PER_ELECTION = 3;
+
+export function missingSettings(env: Environment, node: Node, { config, storedTokens }: ReadableAgent): Settings {
+  const { ACLDefaultPolicy, ACLDownPolicy } = config.ACLResolverSettings;
+  const needsTokens = !deniesByDefault(config) || storedTokens.length < 2;
+  const multiplier = maxRaftMultiplier(env);
+  const hosts = ["127.0.0.1", node.address];
+  const scraped = env.metrics !== undefined && node.role === "app";
+  const settings: readonly (readonly [path: string, value: SettingValue, missing: boolean])[] = [
+    ["node_name", node.name, config.NodeName !== node.name],
+    ["recursors", env.consul.recursors, config.DNSRecursors.length === 0],
+    ["leave_on_terminate", false, config.LeaveOnTerm],
+    ["skip_leave_on_interrupt", true, !config.SkipLeaveOnInt],
+    ["session_ttl_min", `${env.lease.ttl}`, config.ServerMode && seconds(config.SessionTTLMin) > env.lease.ttl.seconds],
+    ["acl.enabled", true, !config.ACLsEnabled],
+    ["acl.default_policy", "deny", ACLDefaultPolicy !== "deny"],
+    ["acl.down_policy", "extend-cache", ACLDownPolicy === "allow"],
+    ["acl.enable_token_persistence", true, needsTokens && !config.ACLTokens.EnablePersistence],
+    ["ports.http", CLUSTER_PORTS.consulHttp, config.HTTPPort !== CLUSTER_PORTS.consulHttp],
+    ["ports.dns", CLUSTER_PORTS.dns, config.DNSPort !== CLUSTER_PORTS.dns],
+    // The heartbeat timeout is the multiplier times one second.
+    [
+      "performance.raft_multiplier",
+      multiplier,
+      config.ServerMode && seconds(config.ConsulRaftHeartbeatTimeout) > multiplier,
+    ],
+    ["telemetry.prometheus_retention_time", "1m", scraped && seconds(config.Telemetry.PrometheusOpts.Expiration) === 0],
+  ];
+  const http = listenAddresses(config.HTTPAddrs, hosts, true);
+  // On port 53 a wildcard collides with systemd-resolved, and with recursors it is an open resolver.
+  const dnsStays = config.DNSPort === CLUSTER_PORTS.dns && config.DNSRecursors.length > 0;
+  const dns = listenAddresses(config.DNSAddrs, hosts, dnsStays);
+  return {
+    ...Object.fromEntries(settings.filter(([, , missing]) => missing).map(([path, value]) => [path, value])),
+    ...(http ? { "addresses.http": http } : {}),
+    ...(dns ? { "addresses.dns": dns } : {}),
+  };
+}
+
+export function deniesByDefault({ ACLsEnabled, ACLResolverSettings }: AgentConfig): boolean {
+  return ACLsEnabled && ACLResolverSettings.ACLDefaultPolicy === "deny";
+}
+
+/** The largest multiplier whose election ends before the worker is stopped for lack of a renewal. */
+export function maxRaftMultiplier({ lease }: Pick<Environment, "lease">): number {
+  const tolerated = lease.terminateAfter.seconds - lease.requestTimeout.seconds;
+  return Math.max(1, Math.floor(tolerated / TIMEOUTS_PER_ELECTION));
+}
+
+/** The agent's present addresses plus the wanted ones; undefined when nothing has to change. */
+function listenAddresses(
+  urls: readonly string[],
+  wanted: readonly string[],
+  keepWildcard: boolean,
+): string | undefined {
+  const present = urls.map((url) => /^(?:tcp|udp):\/\/(.+):\d+$/.exec(url)?.[1] ?? url);
+  const wildcard = present.some((host) => WILDCARDS.includes(host));
+  if (wildcard ? keepWildcard : wanted.every((host) => present.includes(host))) return undefined;
+  const kept = present.filter((host) => !WILDCARDS.includes(host)).map((host) => host.replace(/^\[(.*)\]$/, "$1"));
+  return [...new Set([...kept, ...wanted])].join(" ");
+}
+
+const UNIT_SECONDS: Readonly<Record<string, number>> = { h: 3_600, m: 60, s: 1, ms: 0.001 };
+
+/** Parses a Go duration, such as "1m30s". */
+function seconds(duration: string): number {
+  const parts = [...duration.matchAll(/([\d.]+)(ms|h|m|s)/g)];
+  return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * UNIT_SECONDS[unit], 0);
+}
+
+export function formatHcl(settings: Settings): string[] {
+  const entries = Object.entries(settings).map(([path, value]) => {
+    const [key, block] = path.split(".").reverse();
+    return { block, line: `${key} = ${JSON.stringify(value)}` };
+  });
+  return [...new Set(entries.map(({ block }) => block))].flatMap((block) => {
+    const lines = entries.filter((entry) => entry.block === block).map(({ line }) => line);
+    return block === undefined ? lines : [`${block} {`, ...lines.map((line) => `  ${line}`), "}"];
+  });
+}

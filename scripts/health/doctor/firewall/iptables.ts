@@ -1,0 +1,86 @@
+/** Parses the filter table of `iptables-save`, where ufw keeps its rules too. */
+import {
+  connectionStates,
+  DOCKER_CHAINS,
+  inNetwork,
+  isInterface,
+  negate,
+  UNKNOWN,
+  type Action,
+  type BaseChain,
+  type Match,
+  type Rule,
+} from "./rules";
+
+export function parseIptables(lines: readonly string[]): BaseChain[] {
+  const policies = new Map<string, string>();
+  const chains = new Map<string, Rule[]>();
+  for (const line of lines) {
+    const words = line.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [""];
+    if (line.startsWith(":")) {
+      policies.set(words[0].slice(1), words[1]);
+      chains.set(words[0].slice(1), []);
+    } else if (words[0] === "-A") chains.get(words[1])?.push(parseRule(words.slice(2)));
+  }
+  const manager = chains.get("ufw-before-input")?.length ? "ufw" : chains.has("INPUT_ZONES") ? "firewalld" : "iptables";
+  return (["input", "forward"] as const).flatMap((hook): BaseChain[] => {
+    const name = hook.toUpperCase();
+    const rules = chains.get(name);
+    return rules
+      ? [{ manager, hook, name, policy: policies.get(name) === "DROP" ? "drop" : "accept", rules, chains }]
+      : [];
+  });
+}
+
+function parseRule(words: readonly string[]): Rule {
+  const matches: Match[] = [];
+  for (const [i, word] of words.entries()) {
+    const value = words[i + 1] ?? "";
+    if (word === "-j") return { matches, action: parseTarget(value) };
+    if (word === "-g") return { matches, action: { goto: value } };
+    if (!word.startsWith("-") || WITHOUT_EFFECT.includes(word)) continue;
+    const match = parseMatch(word, value);
+    matches.push(words[i - 1] === "!" ? negate(match) : match);
+  }
+  return { matches, action: "continue" };
+}
+
+/** A target that is no chain, such as LOG or MARK, acts like an empty one. */
+function parseTarget(target: string): Action {
+  if (target === "ACCEPT" || DOCKER_CHAINS.includes(target)) return "accept";
+  if (target === "DROP" || target === "REJECT") return "drop";
+  return target === "RETURN" ? "return" : { jump: target };
+}
+
+const WITHOUT_EFFECT = ["-m", "--comment", "--limit", "--limit-burst", "--set"];
+
+function parseMatch(option: string, value: string): Match {
+  const values = value.toLowerCase().split(",");
+  switch (option) {
+    case "-i":
+      return ({ inInterface }) => isInterface(inInterface, value);
+    case "-o":
+      return ({ outInterface = "" }) => isInterface(outInterface, value);
+    case "-s":
+      return ({ source }) => inNetwork(source, value);
+    case "-d":
+      return ({ destination }) => inNetwork(destination, value);
+    case "-p":
+      return ({ protocol }) => value === protocol || value === "all";
+    case "--dport":
+    case "--dports":
+      return ({ port }) =>
+        values.map((range) => range.split(":").map(Number)).some(([from, to = from]) => from <= port && port <= to);
+    case "--sport":
+    case "--sports":
+      // Clients use ephemeral ports; a rule for those is unknown.
+      return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN;
+    case "--state":
+    case "--ctstate":
+      return (packet) => connectionStates(packet).some((state) => values.includes(state));
+    case "--dst-type":
+      return ({ outInterface }) => values.includes(outInterface === undefined ? "local" : "unicast");
+    default:
+      return UNKNOWN;
+  }
+}

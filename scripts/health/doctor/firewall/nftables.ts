@@ -1,0 +1,148 @@
+/** Parses `nft --json list ruleset` (libnftables-json(5)), where firewalld keeps its rules too. */
+import { z } from "zod";
+import { isRecord } from "../../../command/json";
+import {
+  connectionStates,
+  DOCKER_CHAINS,
+  inNetwork,
+  isInterface,
+  negate,
+  UNKNOWN,
+  type Action,
+  type BaseChain,
+  type Match,
+  type Packet,
+  type Rule,
+} from "./rules";
+
+const inTable = z.object({ family: z.string(), table: z.string() });
+const collectionSchema = inTable.extend({ name: z.string(), elem: z.array(z.unknown()).default([]) });
+const rulesetSchema = z.object({
+  nftables: z.array(
+    z.object({
+      chain: inTable
+        .extend({ name: z.string(), hook: z.string().optional(), policy: z.string().optional() })
+        .optional(),
+      rule: inTable.extend({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) }).optional(),
+      set: collectionSchema.optional(),
+      map: collectionSchema.optional(),
+    }),
+  ),
+});
+
+/** Returns the elements of an anonymous or named set or map; any other value is its own only element. */
+type Elements = (value: unknown) => readonly unknown[];
+
+/** Undefined when the text is no rule set. */
+export function parseNftables(json: unknown): BaseChain[] | undefined {
+  const entries = rulesetSchema.safeParse(json).data?.nftables;
+  return entries?.flatMap(({ chain }): BaseChain[] => {
+    if (!chain || !["ip", "inet"].includes(chain.family)) return [];
+    const { family, table, name, hook, policy } = chain;
+    // Docker's own table accepts what Docker publishes.
+    if ((hook !== "input" && hook !== "forward") || table === "docker-bridges") return [];
+    const sameTable = (other: z.output<typeof inTable> | undefined): boolean =>
+      other?.family === family && other.table === table;
+    const elements: Elements = (value) => {
+      if (typeof value === "string" && value.startsWith("@"))
+        return (
+          entries.map(({ set, map }) => set ?? map).find((c) => sameTable(c) && `@${c?.name}` === value)?.elem ?? []
+        );
+      return [isRecord(value) && "set" in value ? value.set : value].flat();
+    };
+    const chains = new Map<string, Rule[]>();
+    for (const { rule } of entries) {
+      if (!rule || !sameTable(rule)) continue;
+      if (!chains.has(rule.chain)) chains.set(rule.chain, []);
+      chains.get(rule.chain)?.push(...parseRule(rule.expr, elements));
+    }
+    return [
+      {
+        manager: table === "firewalld" ? "firewalld" : "nftables",
+        hook,
+        name: `${family} ${table} ${name}`,
+        policy: policy === "drop" ? "drop" : "accept",
+        rules: chains.get(name) ?? [],
+        chains,
+      },
+    ];
+  });
+}
+
+const WITHOUT_EFFECT = ["counter", "log", "mangle", "set", "flow"];
+
+/** A verdict map becomes one rule for each of its entries. */
+function parseRule(statements: readonly Record<string, unknown>[], elements: Elements): Rule[] {
+  const matches: Match[] = [];
+  for (const statement of statements) {
+    const { match, vmap, limit } = statement;
+    const action = parseAction(statement);
+    if (action) return [{ matches, action }];
+    if (isRecord(vmap))
+      return (elements(vmap.data) as [unknown, Record<string, unknown>][]).map(([key, verdict]) => ({
+        matches: [...matches, isAnyOf(vmap.key, elements(key))],
+        action: parseAction(verdict) ?? "continue",
+      }));
+    if (isRecord(match)) {
+      const equal = isAnyOf(match.left, elements(match.right));
+      matches.push(match.op === "!=" ? negate(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN);
+    } else if (isRecord(limit)) matches.push(() => limit.inv !== true);
+    else if (!WITHOUT_EFFECT.some((name) => name in statement)) matches.push(UNKNOWN);
+  }
+  return [];
+}
+
+function parseAction(statement: Record<string, unknown>): Action | undefined {
+  const { jump, goto } = statement;
+  if (isRecord(jump)) return DOCKER_CHAINS.includes(String(jump.target)) ? "accept" : { jump: String(jump.target) };
+  if (isRecord(goto)) return { goto: String(goto.target) };
+  if ("reject" in statement) return "drop";
+  return (["accept", "drop", "return"] as const).find((verdict) => verdict in statement);
+}
+
+function isAnyOf(selector: unknown, elements: readonly unknown[]): Match {
+  return (packet) => {
+    const values = select(selector, packet);
+    return values?.some((value) => elements.some((element) => contains(element, value)));
+  };
+}
+
+/** The packet's values for a selector: none when it is of another protocol, undefined when it is not understood. */
+function select(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
+  if (!isRecord(selector)) return undefined;
+  const { meta, ct, payload } = selector;
+  if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? connectionStates(packet) : undefined;
+  const { inInterface, outInterface = "", protocol, source, destination, port } = packet;
+  const fields: Readonly<Record<string, string | number>> = {
+    iif: inInterface,
+    iifname: inInterface,
+    oif: outInterface,
+    oifname: outInterface,
+    l4proto: protocol,
+    nfproto: "ipv4",
+    pkttype: "host",
+    "ip protocol": protocol,
+    "ip saddr": source,
+    "ip daddr": destination,
+    [`${protocol} dport`]: port,
+    "th dport": port,
+  };
+  const header = isRecord(payload) ? payload.protocol : undefined;
+  if (typeof header === "string" && !["ip", "th", protocol].includes(header)) return [];
+  const value = fields[isRecord(meta) ? String(meta.key) : isRecord(payload) ? `${header} ${payload.field}` : ""];
+  return value === undefined ? undefined : [value];
+}
+
+function contains(element: unknown, value: string | number): boolean {
+  if (typeof element === "string") return isInterface(`${value}`, element);
+  if (!isRecord(element)) return element === value;
+  const { prefix, range, elem } = element;
+  if (isRecord(prefix)) return inNetwork(`${value}`, `${prefix.addr}/${prefix.len}`);
+  if (Array.isArray(range)) return ordinal(range[0]) <= ordinal(value) && ordinal(value) <= ordinal(range[1]);
+  return isRecord(elem) && contains(elem.val, value);
+}
+
+/** A port or an IPv4 address as a number. */
+function ordinal(value: string | number): number {
+  return `${value}`.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
+}

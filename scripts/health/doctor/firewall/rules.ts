@@ -1,0 +1,90 @@
+/** Follows the first packet of a connection through netfilter chains. A match that is not understood is tried both ways. */
+import { BlockList, isIPv4 } from "node:net";
+
+export interface Packet {
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+  readonly source: string;
+  readonly destination: string;
+  readonly inInterface: string;
+  /** Set for a packet that Docker forwards to a container. */
+  readonly outInterface?: string;
+}
+
+/** Undefined: unknown. */
+export type Match = (packet: Packet) => boolean | undefined;
+export type Verdict = "accept" | "drop" | "return" | "continue";
+export type Action = Verdict | { readonly jump: string } | { readonly goto: string };
+
+export interface Rule {
+  readonly matches: readonly Match[];
+  readonly action: Action;
+}
+
+/** A base chain. A packet must pass every base chain of its hook: an accept in one does not skip the others. */
+export interface BaseChain {
+  readonly manager: "ufw" | "firewalld" | "nftables" | "iptables";
+  readonly hook: "input" | "forward";
+  /** As the manager's commands name it, such as `inet filter input`. */
+  readonly name: string;
+  readonly policy: "accept" | "drop";
+  readonly rules: readonly Rule[];
+  /** The chains of its table. */
+  readonly chains: ReadonlyMap<string, readonly Rule[]>;
+}
+
+/** Undefined when it depends on a match that is not understood. */
+export function accepts({ hook, policy, rules, chains }: BaseChain, packet: Packet): boolean | undefined {
+  if ((hook === "forward") !== (packet.outInterface !== undefined)) return true;
+  const verdicts = new Set([...traverse(rules, chains, packet)].map((end) => (end === "return" ? policy : end)));
+  return verdicts.size === 1 ? verdicts.has("accept") : undefined;
+}
+
+/** The kernel refuses loops, so this ends. */
+function traverse(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<Verdict> {
+  const ends = new Set<Verdict>();
+  const enter = (chain: string): Verdict[] => [...traverse(chains.get(chain) ?? [], chains, packet)];
+  for (const { matches, action } of rules) {
+    const results = matches.map((match) => match(packet));
+    if (results.includes(false)) continue;
+    const verdicts =
+      typeof action === "string"
+        ? [action]
+        : "goto" in action
+          ? enter(action.goto)
+          : enter(action.jump).map((end) => (end === "return" ? "continue" : end));
+    for (const verdict of verdicts) if (verdict !== "continue") ends.add(verdict);
+    if (!results.includes(undefined) && !verdicts.includes("continue")) return ends;
+  }
+  return ends.add("return");
+}
+
+export const UNKNOWN: Match = () => undefined;
+
+export function negate(match: Match): Match {
+  return (packet) => {
+    const result = match(packet);
+    return result === undefined ? undefined : !result;
+  };
+}
+
+/** @param network an address, with or without a prefix length */
+export function inNetwork(address: string, network: string): boolean {
+  const [base, length = "32"] = network.split("/");
+  if (!isIPv4(base)) return false;
+  const list = new BlockList();
+  list.addSubnet(base, Number(length));
+  return list.check(address);
+}
+
+/** iptables ends a prefix with `+`, nftables with `*`. */
+export function isInterface(name: string, pattern: string): boolean {
+  return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
+}
+
+export function connectionStates({ outInterface }: Packet): string[] {
+  return outInterface === undefined ? ["new"] : ["new", "dnat"];
+}
+
+/** Docker adds a rule to these chains for each port that it publishes. */
+export const DOCKER_CHAINS: readonly string[] = ["DOCKER", "DOCKER-FORWARD"];

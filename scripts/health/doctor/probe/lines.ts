@@ -1,0 +1,33 @@
+/** The `name=value` lines that a script printed on a node. */
+import { BEGIN, END } from "./script";
+
+/** The script's output is not what it should be. */
+export class UnreadableFacts extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = "UnreadableFacts";
+  }
+}
+
+export class FactLines {
+  private readonly facts = new Map<string, string[]>();
+
+  /** @throws UnreadableFacts when the script did not come to its end */
+  constructor(lines: readonly string[]) {
+    const begin = lines.indexOf(BEGIN);
+    const end = lines.lastIndexOf(END);
+    if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not come to its end on the node");
+    for (const line of lines.slice(begin + 1, end)) {
+      const at = line.indexOf("=");
+      if (at <= 0) continue;
+      const name = line.slice(0, at);
+      if (!this.facts.has(name)) this.facts.set(name, []);
+      this.facts.get(name)?.push(line.slice(at + 1));
+    }
+  }
+
+  readonly all = (name: string): string[] => this.facts.get(name) ?? [];
+  readonly one = (name: string): string | undefined => this.all(name)[0];
+  /** Each value, split at `|`. */
+  readonly parts = (name: string): string[][] => this.all(name).map((value) => value.split("|"));
+}
