@@ -1,6 +1,11 @@
 /** Where each door leads to what an environment names by its tailnet address. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
+import type { Environment } from "../../environments/schema";
 import { connect } from "../../scripts/systems/connect";
+import { MissingCredential } from "../../scripts/systems/credentials";
 
 test("an operator reaches an address there, and a lab's where it is published", () => {
   expect(connect(loadEnvironment("production"), {}).translateAddress("100.64.0.31:8200")).toBe("100.64.0.31:8200");
@@ -13,4 +18,42 @@ test("a port that a lab does not publish leads nowhere: beyond the lab, the addr
   expect(() => connect(loadEnvironment("lab"), {}).translateAddress("100.127.0.11:5432")).toThrow(
     /port 5432 of server-1; add it/,
   );
+});
+
+describe("an operator's tokens", () => {
+  const folder = mkdtempSync(join(tmpdir(), "state-"));
+  const production = loadEnvironment("production");
+  const env: Environment = {
+    ...production,
+    nomad: { ...production.nomad, authorityFile: join(folder, "none.pem") },
+    backend: { kind: "local", folder },
+  };
+  const deploy = (stack: string, names: readonly string[]): void => {
+    const outputs = Object.fromEntries(names.map((name) => [name, { value: `value of ${name}` }]));
+    writeFileSync(join(folder, `${stack}.tfstate`), JSON.stringify({ outputs }));
+  };
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  test("come from a local state, each role's own, once its stack is deployed", () => {
+    const connection = connect(env, {});
+    expect(() => connection.nomad("reader")).toThrow(MissingCredential);
+    deploy("foundation", ["reader-token", "operator-token", "management-token", "nomad-ca"]);
+    expect(connection.nomad("reader")).toMatchObject({
+      token: "value of reader-token",
+      transport: { ca: "value of nomad-ca" },
+    });
+    expect(connection.nomad("operator").token).toBe("value of operator-token");
+    expect(() => connection.nomad("cutover-operator")).toThrow(MissingCredential);
+    expect(() => connection.consul()).toThrow(MissingCredential);
+    deploy("cutover", ["operator-nomad-token", "operator-consul-token"]);
+    expect(connection.nomad("cutover-operator").token).toBe("value of operator-nomad-token");
+    expect(connection.consul().token).toBe("value of operator-consul-token");
+  });
+
+  test("that are exported come first", () => {
+    deploy("foundation", ["reader-token", "nomad-ca"]);
+    deploy("cutover", ["operator-consul-token"]);
+    const connection = connect(env, { NOMAD_TOKEN: "nomad", CONSUL_HTTP_TOKEN: "consul" });
+    expect([connection.nomad("reader").token, connection.consul().token]).toEqual(["nomad", "consul"]);
+  });
 });

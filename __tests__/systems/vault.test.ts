@@ -1,4 +1,9 @@
 /** Vault's answers as OpenBao 2.7.2 gave them: a secret that was deleted, and one with more in it than texts. */
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { connect } from "../../scripts/systems/connect";
+import { environment } from "../jobs/worked-example";
 import { double, type Double } from "../guardian/doubles";
 import { VaultClient } from "../../scripts/systems/vault";
 
@@ -33,6 +38,40 @@ test("numbers are read, and what else is beside them stays as it is", async () =
   await client().writeSecret("gvfx", "app/trading", { API_TOKEN: "b" }, before);
   expect(written()).toEqual({ options: { cas: 1 }, data: { ...data, API_TOKEN: "b" } });
 });
+
+describe("over a double of a standby that redirects to the active server", () => {
+  let standby: Server;
+  let address: string;
+  beforeEach(async () => {
+    standby = createServer((request, response) => response.writeHead(307, { location: vault.url + request.url }).end());
+    await once(standby.listen(0, "127.0.0.1"), "listening");
+    address = `http://127.0.0.1:${(standby.address() as AddressInfo).port}`;
+  });
+  afterEach(() => once(standby.close(), "close"));
+
+  test("a write arrives with its token, namespace and body", async () => {
+    answer = { status: 200 };
+    await new VaultClient(address, {}, "token", "team").writeSecret("gvfx", "app/api", { A: "b" }, undefined);
+    expect(written()).toEqual({ options: { cas: 0 }, data: { A: "b" } });
+    expect(vault.requests[0].headers).toMatchObject({ "x-vault-token": "token", "x-vault-namespace": "team" });
+  });
+});
+
+test.each([
+  [undefined, "of-the-shell"],
+  ["of-the-file", "of-the-file"],
+])(
+  "with vault.namespace %s, requests go to the namespace %s; the health check goes to none",
+  async (namespace, used) => {
+    const env = { ...environment, vault: { ...environment.vault!, operatorAddress: vault.url, namespace } };
+    const connected = connect(env, { VAULT_TOKEN: "token", VAULT_NAMESPACE: "of-the-shell" }).vault("read");
+    answer = { status: 404, body: { errors: [] } };
+    await connected.readSecret("gvfx", "app/api");
+    answer = { status: 200, body: { initialized: true, sealed: false, standby: false, version: "2.0.1" } };
+    await connected.health();
+    expect(vault.requests.map(({ headers }) => headers["x-vault-namespace"])).toEqual([used, undefined]);
+  },
+);
 
 test.each([
   [429, undefined],

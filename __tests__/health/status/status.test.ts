@@ -1,6 +1,8 @@
 /** `gvfx status`: what follows from what was seen. The doors themselves are tried in the lab (__tests__/e2e). */
 import { Duration } from "../../../contracts/units";
-import { statusCommand } from "../../../scripts/health/status/command";
+import { parseEnvironment } from "../../../environments/parse";
+import { colocated } from "../../environments/colocated";
+import { statusCommand, statusText } from "../../../scripts/health/status/command";
 import { platformSources } from "../../../scripts/health/status/sources";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { connect, commandHints } from "../../../scripts/systems/connect";
@@ -116,6 +118,46 @@ test.each<[string, PlatformStatus, RegExp, string]>([
   ],
 ])("%s", (_title, { problems }, what, command) => {
   expect(problems).toContainEqual({ what: expect.stringMatching(what), help: command });
+});
+
+test("a first backup is no problem until it is due", () => {
+  const problems = (firstDue: Date) =>
+    status({}, { backup: { value: [{ ...backup, since: undefined, firstDue }] } }).problems;
+  expect(problems(new Date(NOW.getTime() + 1))).toEqual([]);
+  expect(problems(NOW)).toHaveLength(1);
+});
+
+describe("on three existing machines", () => {
+  const env = parseEnvironment("production", colocated);
+  const sources = platformSources(connect(env, { VAULT_CACERT: "/left/over/from/another/project" }));
+
+  test("neither the text nor the JSON mentions Vault", () => {
+    const { vault: _vault, ...withoutVault } = platform;
+    const moments = {
+      backup: { value: [backup] },
+      feeds: { value: [] },
+      ends: { value: [certificate] },
+      claims: { value: [] },
+    };
+    const result = assembled("production", withoutVault, commandHints(env), NOW, moments);
+    expect([sources.vault, result.problems, result.unasked]).toEqual([undefined, [], []]);
+    expect(statusText(result) + JSON.stringify(result)).not.toMatch(/vault/i);
+  });
+
+  test("every node's Consul server is queried, over plain HTTP", () => {
+    expect(sources.consul()).toHaveLength(3);
+    expect(connect(env, {}).consul("anybody").addresses).toEqual(
+      env.consul.servers.map((server) => `http://${server}:8500`),
+    );
+  });
+
+  test("another client is a problem only in a cluster that was not adopted", () => {
+    const known = "value" in platform.nomad ? platform.nomad.value : undefined!;
+    const nomad = { value: { ...known, nodes: [...known.nodes, { ...known.nodes[0], name: "laptop" }] } };
+    const { otherClients } = sources.expected;
+    expect(status({ nomad, expected: { ...platform.expected, otherClients } }).problems).toEqual([]);
+    expect(status({ nomad }).problems).toHaveLength(1);
+  });
 });
 
 test("what one deploy makes is one problem, and nobody misses a gateway that is not deployed", () => {

@@ -239,6 +239,16 @@ test("a path that another client changes meanwhile is left alone", async () => {
   expect([status, vault.field("ALERT_TOKEN")]).toEqual([2, undefined]);
 });
 
+test("a put that fails between two paths has stored the source, from which init derives the rest", async () => {
+  await gvfxSecrets(["init"]);
+  vault.racedAt = "app/trading";
+  const args = ["put", "APP_DB_PASSWORD", "--overwrite", "--file", "-"];
+  expect(await scene("a failure between two paths", args, { readInput: () => "the-new-password" })).toBe(2);
+  vault.racedAt = undefined;
+  await gvfxSecrets(["init"]);
+  expect(vault.field("TIMESCALE_URL")).toContain("the-new-password");
+});
+
 test("what the token may not read is said, and never written over", async () => {
   for (const { path } of SECRETS) vault.unreadable.add(path);
   expect((await gvfxSecrets(["check"])).status).toBe(2);

@@ -15,11 +15,14 @@ import type { Age, End } from "./report";
 
 /** The moment that a restore of the newest backup brings back. */
 export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<Age> {
-  const { recoveryPoint } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
+  const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
+  const { lateAfter } = env.dataPlane.backup;
+  const created = recoveryPoint || lastFailure ? undefined : await nomad.createdAt(JOBS.backup);
   return {
     what: "newest backup",
     since: recoveryPoint === undefined ? undefined : new Date(recoveryPoint),
-    atMost: env.dataPlane.backup.lateAfter,
+    ...(created && { firstDue: new Date(created.getTime() + lateAfter.milliseconds) }),
+    atMost: lateAfter,
     help: help.job(JOBS.backup),
   };
 }

@@ -45,6 +45,8 @@ export interface PlatformSeen {
     readonly namespace: string;
     readonly nomadServers: number;
     readonly nodes: readonly string[];
+    /** The cluster was adopted, so it may have clients besides `nodes`. @default false */
+    readonly otherClients?: boolean;
     readonly consulServers: number;
     /** Names of the jobs that the environment asks for. */
     readonly jobs: readonly string[];
@@ -250,7 +252,9 @@ function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): P
   const wanted = nodes.filter(({ name }) => expected.nodes.includes(name));
   const down = wanted.filter(({ status, eligible, draining }) => status !== "ready" || !eligible || draining);
   // A client that is down is a leftover, which Nomad forgets after a day.
-  const unwanted = nodes.filter(({ name, status }) => !expected.nodes.includes(name) && status === "ready");
+  const unwanted = nodes.filter(
+    ({ name, status }) => !expected.otherClients && !expected.nodes.includes(name) && status === "ready",
+  );
   const absent = expected.nodes.filter((name) => !nodes.some((node) => node.name === name));
   return [
     ...(servers.some((server) => server.leader)
@@ -318,6 +322,8 @@ export interface Age {
   readonly what: string;
   /** Undefined when there is none. */
   readonly since: Date | undefined;
+  /** Until then it is no problem that there is none: its job is new, and has not failed. */
+  readonly firstDue?: Date;
   readonly atMost: Duration;
   readonly help: string;
 }
@@ -332,7 +338,8 @@ export interface End {
 }
 
 export function ageProblems(ages: readonly Age[], now: Date): Problem[] {
-  return ages.flatMap(({ what, since, atMost, help }) => {
+  return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
+    if (firstDue && now < firstDue) return [];
     if (since === undefined) return [{ what: `${what}: none within ${span(atMost.milliseconds)}`, help }];
     const age = now.getTime() - since.getTime();
     const most = atMost.milliseconds;

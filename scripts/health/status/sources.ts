@@ -45,6 +45,7 @@ export function platformSources(connection: Connection): PlatformSources {
       namespace: env.nomad.namespace,
       nomadServers: env.nodes.length + 1,
       nodes: env.nodes.map(({ name }) => name),
+      ...(env.nomad.adopt && { otherClients: true }),
       jobs: jobsOf(env),
       consulServers: env.consul.servers.length,
       ...(env.rlServiceNode ? { together: [JOBS.rlService] } : {}),

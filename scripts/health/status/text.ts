@@ -83,9 +83,13 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
 
 export function momentsText(ages: readonly Age[], ends: readonly End[], now: Date): string[] {
   const lines = [
-    ...ages.map(({ what, since, atMost }) => [
+    ...ages.map(({ what, since, firstDue, atMost }) => [
       what,
-      since ? `${span(Math.max(0, now.getTime() - since.getTime()))} old` : `none within ${span(atMost.milliseconds)}`,
+      since
+        ? `${span(Math.max(0, now.getTime() - since.getTime()))} old`
+        : firstDue && now < firstDue
+          ? `none yet; the first is due within ${span(firstDue.getTime() - now.getTime())}`
+          : `none within ${span(atMost.milliseconds)}`,
     ]),
     ...ends.map(({ what, at }) => [what, `ends ${at.toISOString().slice(0, 10)}`]),
   ];

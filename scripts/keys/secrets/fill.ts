@@ -2,7 +2,7 @@
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { secretLocation, secretTokenVariable, type SecretStore } from "../../systems/secret-store";
+import { secretLocation, secretTokenVariable, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { readPaths, stateOf, valuesOf, type AtPath } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
@@ -44,7 +44,7 @@ export async function fillSecrets(env: Environment, store: SecretStore, ask: Ask
   }
   for (const path of state.missingPaths) if (!fresh.has(path)) fresh.set(path, {});
 
-  for (const [path, fields] of fresh) await write(env, store, path, fields, paths.get(path));
+  for (const [path, fields] of fresh) await store.write(path, fields, requireReadable(env, path, paths.get(path)));
   const written = new Set([...fresh.values()].flatMap((fields) => Object.keys(fields)));
   return {
     written: SECRETS.flatMap(({ field }) => (written.has(field) ? [field] : [])),
@@ -72,7 +72,11 @@ export async function putSecrets(
   const derivedOnly = (path: string): boolean =>
     written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
   refuseDeleted([...stateOf(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
-  for (const path of new Set(written.map((secret) => secret.path))) {
+  const changed = [...new Set(written.map((secret) => secret.path))];
+  for (const path of changed) requireReadable(env, path, paths.get(path));
+  // Derived values last: after an interruption, `secrets init` computes them from what was stored.
+  changed.sort((a, b) => Number(derivedOnly(a)) - Number(derivedOnly(b)));
+  for (const [index, path] of changed.entries()) {
     const fields = Object.fromEntries(
       written.flatMap((secret) =>
         secret.path === path
@@ -80,7 +84,14 @@ export async function putSecrets(
           : [],
       ),
     );
-    await write(env, store, path, fields, paths.get(path));
+    await store.write(path, fields, requireReadable(env, path, paths.get(path))).catch((error: Error) => {
+      const stored = written.filter((secret) => changed.slice(0, index).includes(secret.path));
+      if (stored.length > 0)
+        error.message +=
+          `\nAlready replaced: ${stored.map(({ field }) => field).join(", ")}. The earlier values are in the store's history.\n` +
+          `Fix: repeat the command before any job restarts`;
+      throw error;
+    });
   }
   return written.map(({ field }) => field);
 }
@@ -107,16 +118,9 @@ function keptBeside({ field }: Secret, at: AtPath): (readonly [string, string])[
   return [[BACKUP_KEY_BEFORE, former.slice(0, BACKUP_KEYS_KEPT).join("\n")]];
 }
 
-async function write(
-  env: Environment,
-  store: SecretStore,
-  path: string,
-  fields: Readonly<Record<string, string>>,
-  before: AtPath,
-): Promise<void> {
-  if (before === "unreadable")
-    throw new Error(
-      `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, whose other fields would be lost by a write; use one that may read, create and update it`,
-    );
-  await store.write(path, fields, before);
+function requireReadable(env: Environment, path: string, at: AtPath): StoredSecret | undefined {
+  if (at !== "unreadable") return at;
+  throw new Error(
+    `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, whose other fields would be lost by a write; use one that may read, create and update it`,
+  );
 }

@@ -113,6 +113,13 @@ export class NomadClient {
       .map(({ ID }) => ID);
   }
 
+  /** When a job was created; undefined when there is none, or it has been updated since. */
+  async createdAt(id: string): Promise<Date | undefined> {
+    const found = await this.api.read(`/v1/job/${encodeURIComponent(id)}?stale`, `Nomad's job ${id}`);
+    const job = z.object({ Version: z.number(), SubmitTime: z.number() }).optional().parse(found);
+    return job?.Version === 0 ? new Date(job.SubmitTime / 1e6) : undefined;
+  }
+
   async job(id: string): Promise<NomadJob> {
     const job = jobSchema.parse(await this.get(`/v1/job/${encodeURIComponent(id)}?stale`, `Nomad's job ${id}`));
     return {
