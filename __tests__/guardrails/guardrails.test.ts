@@ -1,3 +1,5 @@
+import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
+import { DataNomadVariable } from "@cdktf/provider-nomad/lib/data-nomad-variable";
 import { Job } from "@cdktf/provider-nomad/lib/job";
 import { NomadProvider } from "@cdktf/provider-nomad/lib/provider";
 import { Variable } from "@cdktf/provider-nomad/lib/variable";
@@ -13,6 +15,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { marketVariableItems } from "../../constructs/jobs/app-environment";
 import { escapeTemplates, NomadJob, unescapeTemplates } from "../../constructs/nomad/job";
 import { renderJobJson } from "../../constructs/nomad/render";
+import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
 import { MARKET_VARIABLE } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
@@ -57,6 +60,23 @@ test("a job made by NomadJob passes", () => {
   expect(synth((stack) => void new NomadJob(stack, "worker", { job: worker(), preventDestroy: true }))).toContain(
     "gvfx-worker",
   );
+});
+
+const policy =
+  (path: string, holder: { name?: string; jobAcl?: { namespace: string; jobId: string } }, capability = "read") =>
+  (stack: TerraformStack) =>
+    void new AclPolicy(stack, "policy", {
+      name: "planted",
+      rulesHcl: `namespace "gvfx" { variables { path "${path}" { capabilities = ["${capability}"] } } }`,
+      ...holder,
+    });
+const ofJob = (jobId: string) => ({ jobAcl: { namespace: "gvfx", jobId } });
+
+test("the policies of VariableWorkloads pass, and so does a glob beside the secrets", () => {
+  expect(synth((stack) => void new VariableWorkloads(stack, "secrets", { namespace: "gvfx" }))).toContain(
+    "gvfx-secrets-gvfx-backup",
+  );
+  expect(synth(policy("gvfx/cutover/*", ofJob("gvfx-guardian")))).toContain("gvfx/cutover/*");
 });
 
 const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegExp])[] = [
@@ -130,6 +150,31 @@ const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegE
   ],
   ["random bytes without prevent_destroy", bare("random_bytes"), /\[protected\].*\(random_bytes\)/],
   ["the switches without prevent_destroy", bare("consul_keys"), /\[protected\].*\(consul_keys\)/],
+  [
+    "a secret variable as a resource",
+    (stack) => void new Variable(stack, "leak", { path: "secrets/ops/backup", items: { A: "b" } }),
+    /\[no-secret-in-state\]/,
+  ],
+  [
+    "a secret variable as a data source",
+    (stack) => void new DataNomadVariable(stack, "leak", { path: "secrets/ops/backup" }),
+    /\[no-secret-in-state\]/,
+  ],
+  ["a Vault secret as a resource", bare("vault_kv_secret_v2"), /\[no-secret-in-state\]/],
+  ["another job's secrets in a job's policy", policy("secrets/app/trading", ofJob("gvfx-guardian")), /\[own-secrets\]/],
+  ["a glob that covers secrets", policy("*/backup", ofJob("gvfx-guardian")), /\[own-secrets\]/],
+  [
+    "replaced secrets in a job's policy",
+    policy("secret-history/ops/backup/*", ofJob("gvfx-backup")),
+    /\[own-secrets\]/,
+  ],
+  [
+    "write access to a job's own secrets",
+    policy("secrets/ops/backup", ofJob("gvfx-backup"), "write"),
+    /\[own-secrets\].*write/,
+  ],
+  ["secrets for every job of the namespace", policy("secrets/ops/alert", ofJob("")), /\[own-secrets\]/],
+  ["secrets for the reader token", policy("*", { name: "gvfx-reader" }), /\[own-secrets\]/],
   [
     "a private key in the stack",
     (stack) => void new TerraformData(stack, "leak", { input: { key: "-----BEGIN PRIVATE KEY-----" } }),

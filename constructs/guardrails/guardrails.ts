@@ -1,5 +1,5 @@
 /** The guardrails as an Aspect: every resource of a stack is checked, and a breach fails synth. */
-import { Aspects, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
+import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
 import { catalogErrors, type MarketCatalog } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
@@ -8,6 +8,7 @@ import { unescapeTemplates } from "../nomad/job";
 import { protectedResource } from "./protected";
 import { isBatch, type ReadJob } from "./rule";
 import { jobViolations } from "./rules";
+import { secretStoreViolations, type StoreBlock } from "./secret-store";
 import { detectSecrets } from "./secrets";
 
 export interface GuardrailsProps {
@@ -18,12 +19,11 @@ export interface GuardrailsProps {
 }
 
 /** A resource as it will be written, overrides and all. */
-interface Block {
+interface Block extends StoreBlock {
   readonly jobspec?: unknown;
   readonly detach?: unknown;
   readonly timeouts?: Readonly<Record<string, string | undefined>>;
   readonly lifecycle?: { readonly prevent_destroy?: unknown; readonly create_before_destroy?: unknown };
-  readonly path?: unknown;
   readonly items?: Readonly<Record<string, string | undefined>>;
 }
 
@@ -54,11 +54,18 @@ export class Guardrails implements IAspect {
   visit(node: IConstruct): void {
     this.visited.add(node);
     // Not now but when the stack is validated: another Aspect may still change the resource.
-    if (TerraformResource.isTerraformResource(node)) node.node.addValidation({ validate: () => this.violations(node) });
+    if (isBlock(node)) node.node.addValidation({ validate: () => this.violations(node) });
   }
 
   private violations(node: IConstruct): string[] {
-    if (!TerraformResource.isTerraformResource(node)) return [];
+    if (!isBlock(node)) return [];
+    return [
+      ...secretStoreViolations(node.terraformResourceType, node.node.path, () => blockOf(node)),
+      ...(TerraformResource.isTerraformResource(node) ? this.resource(node) : []),
+    ];
+  }
+
+  private resource(node: TerraformResource): string[] {
     const type = node.terraformResourceType;
     const where = node.node.path;
     switch (type) {
@@ -100,12 +107,17 @@ export class Guardrails implements IAspect {
   }
 }
 
+function isBlock(node: IConstruct): node is TerraformResource | TerraformDataSource {
+  return TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node);
+}
+
 /** Undefined when the resource is only moved, and written elsewhere. */
-function blockOf(node: TerraformResource): Block | undefined {
-  const { resource } = node.toTerraform() as {
-    readonly resource?: Readonly<Record<string, Readonly<Record<string, Block>>>>;
-  };
-  return resource && Object.values(Object.values(resource)[0])[0];
+function blockOf(node: TerraformResource | TerraformDataSource): Block | undefined {
+  const { resource, data } = node.toTerraform() as Partial<
+    Record<"resource" | "data", Record<string, Record<string, Block>>>
+  >;
+  const types = resource ?? data;
+  return types && Object.values(Object.values(types)[0])[0];
 }
 
 /** The job inside a jobspec, or undefined when it is not JSON of one. */
@@ -209,6 +221,23 @@ export const RESOURCE_RULES: readonly {
     id: "one-catalog",
     rule: "Gold and Crypto pairs come from one catalog: no duplicates, no overlap, `BINGX_MARKET_DATA_PAIRS` is their union in order unless overridden",
     defects: ["pairs that are not the union of the sections", "a pair in both sections"],
+  },
+  {
+    id: "no-secret-in-state",
+    rule: "No resource or data source reads or writes a secret of Vault or Nomad Variables",
+    defects: ["a secret variable as a resource", "a secret variable as a data source", "a Vault secret as a resource"],
+  },
+  {
+    id: "own-secrets",
+    rule: "A job's Nomad policy reads its own secret variables by exact path, and no others; the reader's policy reads none",
+    defects: [
+      "another job's secrets in a job's policy",
+      "a glob that covers secrets",
+      "replaced secrets in a job's policy",
+      "write access to a job's own secrets",
+      "secrets for every job of the namespace",
+      "secrets for the reader token",
+    ],
   },
   {
     id: "no-secret-in-synth",

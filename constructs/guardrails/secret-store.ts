@@ -1,0 +1,53 @@
+/** Rules for the resources around the secret store: Terraform handles no value, and no policy reaches too far. */
+import { SECRETS, secretVariable } from "../../contracts/secrets";
+
+/** The arguments of a resource or data source that these rules read. */
+export interface StoreBlock {
+  readonly path?: unknown;
+  readonly name?: string;
+  readonly rules_hcl?: string;
+  readonly job_acl?: { readonly job_id?: string };
+}
+
+/** Resource and data source types that put a Vault secret's value into the state. */
+const VAULT_VALUE_TYPES: ReadonlySet<string> = new Set([
+  "vault_kv_secret",
+  "vault_kv_secret_v2",
+  "vault_generic_secret",
+]);
+/** Current values, and the values that they replaced. */
+const SECRET_FOLDERS = /^\/?secret(s|-history)\//;
+
+/** @param block read only for the types that have a rule */
+export function secretStoreViolations(type: string, where: string, block: () => StoreBlock | undefined): string[] {
+  if (VAULT_VALUE_TYPES.has(type) || (type === "nomad_variable" && SECRET_FOLDERS.test(String(block()?.path))))
+    return [
+      `[no-secret-in-state] ${where} (${type}): reads or writes a secret, so its value would be in Terraform's state and plans; ` +
+        "write it with gvfx secrets put, and read it by a template",
+    ];
+  return type === "nomad_acl_policy" ? policyViolations(block() ?? {}) : [];
+}
+
+function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload }: StoreBlock): string[] {
+  if (!workload && !name.endsWith("-reader")) return [];
+  const own = SECRETS.filter(({ readers }) => readers.some((reader) => reader === workload?.job_id));
+  return [...rules.matchAll(/\bpath\s+"([^"]+)"\s*\{([^}]*)\}/g)].flatMap(([, pattern, body]) => {
+    const allowed = own.some(({ path }) => secretVariable(path) === pattern) ? ["list", "read"] : ["list"];
+    const excess = [...body.matchAll(/"([\w-]+)"/g)]
+      .map(([, capability]) => capability)
+      .filter((capability) => capability !== "deny" && !allowed.includes(capability));
+    if (excess.length === 0 || !reachesSecrets(pattern)) return [];
+    return [
+      `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which reaches secrets: ` +
+        "a job may only read its own, and the reader token none; name exact paths",
+    ];
+  });
+}
+
+function reachesSecrets(pattern: string): boolean {
+  const glob = new RegExp(`^${pattern.replace(/[^\w*]/g, "\\$&").replaceAll("*", ".*")}$`);
+  return (
+    SECRET_FOLDERS.test(pattern) ||
+    SECRETS.some(({ path }) => glob.test(secretVariable(path)) || glob.test(`secret-history/${path}/1`))
+  );
+}
