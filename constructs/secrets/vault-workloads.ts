@@ -19,6 +19,8 @@ export interface VaultWorkloadsProps {
   readonly namespace: string;
   /** Path of the KV version 2 mount that holds the platform's secrets. */
   readonly kvMount: string;
+  /** The mount is the operator's: it is used, and never created or destroyed. @default false */
+  readonly existingKvMount?: boolean;
   /** Path of the JWT auth method. */
   readonly authPath: string;
   /** Life of a task's token between renewals; Nomad renews it. */
@@ -49,7 +51,8 @@ export class VaultWorkloads extends Construct {
       type: "kv",
       options: { version: "2" },
       description: "Secrets of tv-goldviewfx",
-      lifecycle,
+      // No instance instead of no resource: if the state has this mount, the plan then fails instead of destroying it.
+      ...(props.existingKvMount ? { count: 0, lifecycle: { preventDestroy: true } } : { lifecycle }),
     });
 
     const login = new JwtAuthBackend(this, "login", {
