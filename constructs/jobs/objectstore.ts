@@ -10,6 +10,7 @@ import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
+import { OBJECTSTORE_VOLUME_GUARD } from "./first-boot";
 import { secretAccess } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
 import { secretEnvTemplate } from "./templates";
@@ -147,11 +148,7 @@ export function lifecycle(retention: Duration) {
 /** Refuses an empty volume unless it is the first boot: an empty one means the wrong disk. */
 const START = `#!/bin/sh
 set -eu
-if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
-  echo "minio: the volume at /data is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-  echo "minio: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
-  exit 78
-fi
+${OBJECTSTORE_VOLUME_GUARD}
 exec ${OBJECT_SERVER} server /data
 `;
 

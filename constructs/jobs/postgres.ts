@@ -6,6 +6,7 @@ import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
+import { POSTGRES_VOLUME_GUARD } from "./first-boot";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { secretAccess, secretSyntax } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
@@ -138,11 +139,7 @@ host replication ${BACKUP_ROLE} all scram-sha-256
 /** Refuses an empty volume unless it is the first boot: an empty one means the wrong disk, and would become an empty database. */
 const startScript = (store: string): string => `#!/bin/bash
 set -euo pipefail
-if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
-  echo "postgres: the volume at $PGDATA is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-  echo "postgres: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
-  exit 78
-fi
+${POSTGRES_VOLUME_GUARD}
 # The superuser's password is what ${store} says, also after a rotation: the image sets it at a first boot alone. In this
 # container the socket is trusted; the password goes through a variable of psql, never through an argument.
 (
