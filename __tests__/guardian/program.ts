@@ -49,6 +49,7 @@ interface Waiting<T> {
 }
 
 export interface SystemJobSettings {
+  nodes?: readonly string[];
   ids: readonly string[];
   lookIntervalMs: number;
   firstPauseMs: number;

@@ -69,6 +69,22 @@ describe("the watch over system jobs", () => {
     expect(server.requests.every(({ headers }) => headers["x-nomad-token"] === "nomad-token")).toBe(true);
   });
 
+  test("a client that is not one of the app nodes needs no allocation", async () => {
+    const runtime = { now: () => now, log: () => undefined };
+    watch = new program.SystemJobs(
+      { ...SETTINGS, nodes: ["server-2"] },
+      { address: server.url, token: "nomad-token" },
+      runtime,
+      () => undefined,
+    );
+    nomad.fail("server-1");
+    await during(MINUTE);
+    expect([seconds(), watch.reading().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
+    nomad.fail("server-2");
+    await during(MINUTE);
+    expect(seconds()).toEqual([60]);
+  });
+
   test("planted: an evaluation of a job that is well. An hour of it asks for none", async () => {
     await during(60 * MINUTE);
     expect(seconds()).toEqual([]);

@@ -13,7 +13,7 @@ import {
   STAYS_WHERE_IT_IS,
   updatePolicy,
 } from "../jobs/policies";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
 import { GATEWAY_SCRIPT, switchesTemplate } from "./switches";
@@ -38,7 +38,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
     group: {
       kind: "system",
       name: "gateway",
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: ports.map(([label, to, host]) => ({ label, to, static: host })),
       services: ports.map(([label]) => ({
         name: serviceName(label),

@@ -12,7 +12,7 @@ import {
 } from "../../contracts/services";
 import { Duration, type Port, type Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness, onNode } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes, onNode } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { appEnvironment } from "./app-environment";
 import { DRAIN_SCRIPT, DRAIN_SCRIPT_PATH } from "./drain";
@@ -112,7 +112,7 @@ function replicated(env: Environment, lock: ImageLock, s: ReplicatedService): Jo
       kind: "replicated",
       name: s.service,
       count: s.count,
-      constraints: [notOnWitness(), ...(s.node ? [onNode(s.node)] : [])],
+      constraints: [...onAppNodes(env), ...(s.node ? [onNode(s.node)] : [])],
       // Dynamic: a fixed port on two nodes with two copies would leave no room for a canary.
       ports: [{ label: "http", to: s.to }],
       services: [

@@ -17,7 +17,7 @@ import { hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import type { Environment } from "../../environments/schema";
 import type { Permission } from "../../runtime/backup/run.mjs";
-import { NODE_TAILNET_ADDRESS, notOnNode, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
 import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
@@ -54,7 +54,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
       kind: "periodic",
       name: "backup",
       interval: backup.interval,
-      constraints: [notOnWitness(), notOnNode(env.dataPlane.node)],
+      constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
       ports: [],
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,

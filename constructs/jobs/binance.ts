@@ -7,7 +7,7 @@ import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec } from "../nomad/spec";
 import { toExchange } from "./app";
 import {
@@ -40,7 +40,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
     group: {
       kind: "singleton",
       name: "binance",
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [{ label: "health", to: HEALTH_PORT }],
       services: [
         {
@@ -98,7 +98,7 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
       parallel: true,
       name: "backfill",
       interval: every,
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [],
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,

@@ -3,7 +3,7 @@ import { imageReference, type ImageLock } from "../../contracts/images";
 import { containerOf, JOBS, type ContainerKey } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { commandOf } from "./app";
 import {
@@ -32,7 +32,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
       kind: "replicated",
       name,
       count: 1,
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [{ label: "http", to: port(container.port) }],
       services: [
         {

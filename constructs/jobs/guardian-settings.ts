@@ -46,6 +46,8 @@ export interface GuardianSettings {
    */
   readonly systemJobs: {
     readonly ids: readonly JobName[];
+    /** Names of the app nodes, where the cluster has other clients. */
+    readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly firstPauseMs: number;
     readonly longestPauseMs: number;
@@ -65,6 +67,8 @@ export interface GuardianSettings {
   /** Services with several copies, which are spread over the nodes again after one was lost. */
   readonly spread: {
     readonly ids: readonly JobName[];
+    /** Names of the app nodes, where the cluster has other clients. */
+    readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly settledMs: number;
     readonly longestPauseMs: number;
@@ -181,6 +185,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       copies: env.dataPlane.backup.s3 !== undefined,
     },
     systemJobs: {
+      ...appNodes(env),
       ids: SYSTEM_JOBS,
       lookIntervalMs: SYSTEM_JOB_LOOK.milliseconds,
       firstPauseMs: EVALUATION_PAUSE.first.milliseconds,
@@ -195,6 +200,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       alertAfter: ALERT_AFTER_REVIVALS,
     },
     spread: {
+      ...appNodes(env),
       ids: COPIED.filter(([copies]) => env.replicas[copies] > 1)
         .map(([, job]) => job)
         .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined),
@@ -206,6 +212,10 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     readIntervalMs: interval(["duplicateIngestionRuns", "unresolvedConvexWriteFailures"], READ_INTERVAL),
     summaryIntervalMs: guardianSummaryInterval(env).milliseconds,
   };
+}
+
+function appNodes({ nomad, nodes }: Environment): { readonly nodes?: readonly string[] } {
+  return nomad.adopt ? { nodes: nodes.map(({ name }) => name) } : {};
 }
 
 /** How often the guardian writes how all triggers stand, whether or not anything changed. */

@@ -6,7 +6,7 @@ import { CLUSTER_PORTS, GUARDIAN_PORT, JOBS, serviceName } from "../../contracts
 import { Duration, Size } from "../../contracts/units";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { serviceUrl } from "./app-environment";
@@ -53,7 +53,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
     group: {
       kind: "singleton",
       name: "guardian",
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [{ label: "metrics", to: GUARDIAN_PORT }],
       services: [
         {

@@ -15,7 +15,7 @@ import { imageReference, imageRolesOf, type ImageLock, type ImageRole } from "..
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
@@ -41,7 +41,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
       parallel: true,
       name: "images",
       interval: INTERVAL,
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [],
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,

@@ -4,7 +4,7 @@ import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { appEnv, commandOf, toExchange } from "./app";
 import { appEnvironment } from "./app-environment";
@@ -41,7 +41,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
     group: {
       kind: "singleton",
       name: "worker",
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       ports: [{ label: "metrics", to: LEASE_PORT }],
       // Standing by is healthy: else no deployment would succeed while legacy owns the worker.
       services: [

@@ -18,7 +18,7 @@ import {
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
 import { secretAccess } from "../jobs/secret-syntax";
-import { NODE_TAILNET_ADDRESS, notOnWitness } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { exporterQueries } from "./measures";
@@ -44,7 +44,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
     group: {
       kind: "singleton",
       name: "metrics",
-      constraints: [notOnWitness()],
+      constraints: onAppNodes(env),
       // Not a constraint: after a node is lost, the data node is the only one left.
       avoidsNode: env.dataPlane.node,
       ports: [

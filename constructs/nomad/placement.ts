@@ -1,5 +1,6 @@
 /** Where groups may run. */
 import { NODE_CLASS } from "../../contracts/services";
+import type { Environment } from "../../environments/schema";
 import type { Constraint } from "./spec";
 
 /**
@@ -8,6 +9,12 @@ import type { Constraint } from "./spec";
  */
 export function notOnWitness(): Constraint {
   return { attribute: "${node.class}", operator: "!=", value: NODE_CLASS.witness };
+}
+
+/** On the two app nodes. An adopted cluster has other clients, and node classes of its own. */
+export function onAppNodes({ nomad }: Pick<Environment, "nomad">): Constraint[] {
+  const marked: Constraint = { attribute: "${meta.gvfx_role}", operator: "=", value: "app" };
+  return nomad.adopt ? [notOnWitness(), marked] : [notOnWitness()];
 }
 
 /** On one named node only: for what keeps data there. */

@@ -24,11 +24,11 @@ export class NomadJobs {
     return (await this.get(`/v1/job/${encodeURIComponent(id)}/allocations`)) ?? [];
   }
 
-  /** Nodes that take work. @returns {Promise<Node[]>} */
-  async takingNodes() {
+  /** Nodes that take work. @param {readonly string[]} [names] of our nodes, where the cluster has others @returns {Promise<Node[]>} */
+  async takingNodes(names) {
     /** @type {Node[]} */
     const nodes = (await this.get("/v1/nodes")) ?? [];
-    return nodes.filter(({ Status, SchedulingEligibility, Drain }) => Status === "ready" && SchedulingEligibility === "eligible" && !Drain);
+    return nodes.filter(({ Name, Status, SchedulingEligibility, Drain }) => Status === "ready" && SchedulingEligibility === "eligible" && !Drain && (!names || names.includes(Name)));
   }
 
   /** The newest one. @param {string} id @returns {Promise<Deployment | undefined>} */

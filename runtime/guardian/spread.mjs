@@ -9,6 +9,7 @@ import { NomadJobs } from "./nomad-jobs.mjs";
 /**
  * @typedef {object} SpreadSettings
  * @property {readonly string[]} ids jobs with more than one copy
+ * @property {readonly string[]} [nodes] names of the app nodes, where the cluster has other clients
  * @property {number} lookIntervalMs no two looks are closer
  * @property {number} settledMs for so long they are together before one is moved: a node that has just come back may go again
  * @property {number} longestPauseMs the period in which at most MAX_MOVES replicas of a job are stopped
@@ -68,7 +69,7 @@ export class Spread {
     const copies = (await this.nomad.allocations(id)).filter(({ DesiredStatus, ClientStatus }) => DesiredStatus === "run" && (ClientStatus === "running" || ClientStatus === "pending"));
     if (copies.length < 2 || new Set(copies.map(({ NodeID }) => NodeID)).size > 1) return undefined;
     if (copies.some(({ ClientStatus }) => ClientStatus === "pending") || (await this.nomad.deployment(id))?.Status === "running") return undefined;
-    const others = (await this.nomad.takingNodes()).filter(({ ID }) => ID !== copies[0].NodeID);
+    const others = (await this.nomad.takingNodes(this.settings.nodes)).filter(({ ID }) => ID !== copies[0].NodeID);
     return others.length === 0 ? undefined : copies.reduce((newest, copy) => (copy.CreateIndex > newest.CreateIndex ? copy : newest));
   }
 

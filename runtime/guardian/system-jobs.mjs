@@ -15,6 +15,7 @@ const REMIND_MS = 3_600_000;
 /**
  * @typedef {object} SystemJobSettings
  * @property {readonly string[]} ids
+ * @property {readonly string[]} [nodes] names of the app nodes, where the cluster has other clients
  * @property {number} lookIntervalMs no two looks are closer
  * @property {number} firstPauseMs between the first evaluation of a place and the second; then twice as long each time
  * @property {number} longestPauseMs
@@ -92,7 +93,7 @@ export class SystemJobs {
     }
     const newest = newestByNode(await this.nomad.allocations(id));
     this.forget(id, newest);
-    return (await this.nomad.takingNodes())
+    return (await this.nomad.takingNodes(this.settings.nodes))
       .map(({ ID, Name }) => ({ node: ID, name: Name, allocation: newest.find(({ NodeID }) => NodeID === ID) }))
       .filter(({ allocation }) => !allocation || !lives(allocation));
   }
