@@ -11,10 +11,17 @@ import {
 } from "../../scripts/drill/recovery/cell";
 import { measurePaging, receivedSchema } from "../../scripts/drill/recovery/paging";
 import { measureNotServing } from "../../scripts/drill/recovery/serving";
-import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, sampleCells } from "../../scripts/drill/recovery/table";
+import {
+  quickCells,
+  RECOVERY_FAULTS,
+  RECOVERY_MOMENTS,
+  sampleCells,
+  whyNotApplicable,
+} from "../../scripts/drill/recovery/table";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { double } from "../guardian/doubles";
+import { everything, withoutVault } from "../jobs/worked-example";
 
 const SECOND = 1_000;
 
@@ -83,6 +90,12 @@ const quorum = quickCells().find(({ fault }) => fault.stopsNomad)!;
 test("the quick choice has twelve cells, and the one that left no worker", () => {
   expect(quickCells()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
+});
+
+test("a lab without Vault and without separate Consul servers leaves out those two faults", () => {
+  const leftOut = (env: typeof everything): string[] =>
+    RECOVERY_FAULTS.filter((fault) => !fault.tailnet && whyNotApplicable(fault, env, {})).map(({ id }) => id);
+  expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
 });
 
 test("all is well when it has stayed so, counted from the fault's end, and what was away last is named", async () => {

@@ -4,7 +4,7 @@ import { ENV_CONTRACT } from "../../../contracts/env";
 import { LONG_ROUTES, WRITES } from "../../../contracts/http";
 import { servicesOf, vaultRole } from "../../../contracts/identity";
 import { kvPaths } from "../../../contracts/kv";
-import { SECRETS } from "../../../contracts/secrets";
+import { SECRETS, secretVariable } from "../../../contracts/secrets";
 import {
   APP_SERVICES,
   CLUSTER_PORTS,
@@ -40,7 +40,7 @@ export function contractsPage(env: Environment): string {
     "",
     "## Jobs",
     "",
-    "| job | services in Consul | Vault role | host volume |",
+    "| job | services in Consul | role, with Vault | host volume |",
     "|---|---|---|---|",
     ...Object.values(JOBS).map(
       (job) =>
@@ -93,10 +93,11 @@ export function contractsPage(env: Environment): string {
     `| \`${MARKET_VARIABLE}\` | ${MARKET_READERS.join(", ")} |`,
     ...TUNED_SERVICES.map((service) => `| \`${tuningVariable(service)}\` | ${service} |`),
     `| \`${CUTOVER_VARIABLES}/…\` | the cutover's ledger |`,
+    `| \`${secretVariable("…")}\` | without Vault, the readers of each [secret](#secrets) |`,
     "",
     "## Secrets",
     "",
-    `Below the mount \`${env.vault.kvMount}\`; how they come there and are rotated: [secrets](../secrets.md).`,
+    `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../secrets.md).`,
     "",
     "| secret | path | read by | comes from | |",
     "|---|---|---|---|---|",
@@ -123,7 +124,7 @@ export function contractsPage(env: Environment): string {
 
 function sourceText(source: ReturnType<typeof appEnvironment>[string] | undefined, takes: boolean): string {
   if (!source) return takes ? "default" : "";
-  if (source.from === "secret") return "Vault";
+  if (source.from === "secret") return "secret";
   return source.from === "variable" ? "variable" : `\`${cell(source.value)}\``;
 }
 

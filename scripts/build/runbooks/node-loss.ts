@@ -5,17 +5,20 @@ import { code, credentials } from "./shell";
 
 export function nodeLoss(env: Environment, gvfx: string): Runbook {
   const { dataPlane, witness, consul, vault } = env;
-  const files = [...new Set([consul.gossipKeyFile, consul.caFile, vault.caFile ?? []].flat())];
+  const files = [...new Set([consul.gossipKeyFile, consul.caFile, vault?.caFile ?? []].flat())].filter(Boolean);
   return {
     name: "node-loss",
     title: "A node is lost",
     intro: [
       "Nomad marks a silent node as lost after ten to fifteen seconds. The API, frontend and RL service keep a replica on the other app node. " +
         "The worker has one allocation: if it was on the lost node, trading stops until Nomad has started a replacement, " +
-        "which needs Nomad's quorum, Consul and Vault. " +
+        "which needs the quorums of Nomad and Consul, and Vault if you use it. " +
         `Postgres, MinIO and Convex stay with their data on ${dataPlane.node}, and are down while it is. ` +
         `The witness (${witness.name}) runs no jobs.`,
       "Two of three Nomad servers are a quorum. After one more loss Nomad schedules nothing: [quorum-loss.md](quorum-loss.md).",
+      "If Consul's servers run on the nodes, a Consul server is lost too. The other two keep the quorum, and the worker's lease with it. " +
+        "If the lost server was Consul's leader, the election restarts the lease's TTL, so a replacement worker starts that much later. " +
+        "Do not restart another node, or its Consul, until the lost one is back.",
       ...credentials(env, gvfx),
     ],
     steps: [
@@ -25,7 +28,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         normal: "one node is down or disconnected, the others are ready, and Nomad has a leader",
         look: ["nomad node status", "nomad server members"],
         otherwise: [
-          "If Nomad does not answer, set `NOMAD_ADDR` to the other app node.",
+          "If Nomad does not answer, set `NOMAD_ADDR` to the other app node. If `consul.address` names the lost node, point it and `CONSUL_HTTP_ADDR` at another Consul server.",
           "If Nomad has no leader: [quorum-loss.md](quorum-loss.md).",
           "If the node runs but is unreachable, fix the network. Nothing has to move.",
         ],
@@ -61,7 +64,9 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
           `To replace a node, power the old machine off. For an app node, remove it from Nomad, so that no job waits for it: ` +
             `${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${code("nomad node status -verbose")} shows the ID.`,
           `Prepare a machine with Docker, your SSH key, and the old one's name and address on the tailnet. Copy ${files.join(", ")} from another node. ` +
-            "A witness at Vultr needs no preparation: delete its instance, and the deploy recreates it.",
+            "A witness that foundation created at Vultr needs no preparation: delete its instance, and the deploy recreates it. " +
+            "If the node ran your own Consul server or agent, install and configure Consul yourself, under the old node name ([settings](../existing-consul.md)): foundation does not. " +
+            "Remove the old member first (consul force-leave -prune NAME, with operator:write), and wait until a new server is a voter.",
           "In the environment file, set its `ssh.hostKey` to the new machine's key. " +
             "**Do not reuse the old host key:** a changed key is how foundation recognizes a new machine. " +
             "If `nomad.address` names the lost node, point it at the other app node.",

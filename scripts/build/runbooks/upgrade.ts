@@ -19,7 +19,9 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         "one minor version at a time, as their publisher's upgrade guides say; " +
         "Nomad's servers before its clients, which here are one agent, " +
         "so for the time of the deploy an older server may lead newer ones. " +
-        "Vault is by itself: any version that `gvfx doctor` accepts.",
+        "Vault, if you use it, is independent: any version that `gvfx doctor` accepts.",
+      "`versions.consul` applies only to the agents that foundation installed. Upgrade your own Consul on a node yourself, in step 4, and never during a deploy. " +
+        "While it restarts, that node resolves no service names, and a worker on it renews its lease at the other servers (`lease.fallback`).",
       "The end-to-end tests do one step of both in the lab, under 200 requests a second (`__tests__/e2e/upgrade.e2e.test.ts`): run it with the versions that you go from and to.",
     ],
     steps: [
@@ -55,7 +57,10 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         proves: "no agent is newer than its servers",
         normal: "every server has the new version, and one leads",
         look: ["consul members", "consul operator raft list-peers"],
-        otherwise: ["by their own procedure, followers first, the leader last; wait for each to be a voter again"],
+        otherwise: [
+          "by their own procedure, followers first, the leader last; wait for each to be a voter again",
+          "if they run on the nodes, restart only one at a time: with two down, Consul has no quorum and the worker stops",
+        ],
       },
       {
         title: "the nodes",
@@ -70,6 +75,7 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
             `on the node that was touched, if it runs jobs, nomad node drain -enable -self, ` +
             `then systemctl stop nomad and rm -r ${env.nomad.dataDir} (volumes are elsewhere), and deploy again: ` +
             `it joins the other two as a new server. ` +
+            `Do this on one node only: without Vault, that directory holds the secrets. On an adopted cluster, first check that no volume and no Consul data lies below it. ` +
             `When all three have the new version: the snapshot (docs/runbooks/quorum-loss.md)`,
         ],
       },

@@ -4,15 +4,12 @@ import type { Runbook } from "./runbook";
 import { code, credentials } from "./shell";
 
 export function vaultSealed(env: Environment, gvfx: string): Runbook {
-  const { servers, address, operatorAddress } = env.vault;
-  const addresses =
-    servers.length === 1 && operatorAddress
-      ? [operatorAddress]
-      : servers.map((server) => `https://${server}:${new URL(address).port || "8200"}`);
+  const addresses = serverAddresses(env);
   return {
     name: "vault-sealed",
     title: "Vault is sealed",
     intro: [
+      "This page applies only to an environment with a `vault` section.",
       "Running tasks keep their secrets and are not restarted. " +
         "A new allocation cannot start until Vault answers: a new version, a rescheduled allocation, the next backup. " +
         "**The worker has one allocation. If that is lost meanwhile, nothing trades until Vault is unsealed.** " +
@@ -52,4 +49,12 @@ export function vaultSealed(env: Environment, gvfx: string): Runbook {
       },
     ],
   };
+}
+
+function serverAddresses({ vault }: Environment): string[] {
+  if (!vault) return ["https://VAULT_SERVER:8200"];
+  const { servers, address, operatorAddress } = vault;
+  return servers.length === 1 && operatorAddress
+    ? [operatorAddress]
+    : servers.map((server) => `https://${server}:${new URL(address).port || "8200"}`);
 }

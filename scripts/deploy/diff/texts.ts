@@ -1,4 +1,5 @@
 /** Words for what a job's parts hold: values, images, and templates with the secrets and variables that they read. */
+import { secretVariable } from "../../../contracts/secrets";
 import { listed } from "../preview/words";
 import { isRecord } from "../../command/json";
 import { pluralize } from "../../command/format";
@@ -79,17 +80,20 @@ function digest(version: string): string {
   return version.startsWith("sha256:") ? `sha256:${version.slice(7, 7 + DIGEST)}…` : version || "no tag";
 }
 
+const variableName = (path: string): string => `${path.startsWith(secretVariable("")) ? "secret" : "variable"} ${path}`;
+
 /** What a template reads: paths of Vault and of Nomad's variables, each with its keys. */
 function reads(text: string): Map<string, Set<string>> {
   const found = new Map<string, Set<string>>();
   for (const [, kind, path, block] of text.matchAll(
     /\{\{-? *with (secret|nomadVar) "([^"]+)" *-?\}\}(.*?)(?=\{\{-? *with (?:secret|nomadVar) |$)/gs,
   )) {
-    const name = kind === "secret" ? `secret ${path.replace("/data/", "/")}` : `variable ${path}`;
+    const name = kind === "secret" ? `secret ${path.replace("/data/", "/")}` : variableName(path);
     const keys = found.get(name) ?? new Set<string>();
     for (const [, dotted, quoted] of block.matchAll(/\.Data\.data\.([A-Za-z_]\w*)|index \.Data\.data "([^"]+)"/g))
       keys.add(dotted ?? quoted);
-    for (const [, variable] of block.matchAll(/\{\{ *\.([A-Za-z_]\w*)\.Value/g)) keys.add(variable);
+    for (const [, dotted, quoted] of block.matchAll(/\{\{ *\.([A-Za-z_]\w*)\.Value|\(index \. "([^"]+)"\)\.Value/g))
+      keys.add(dotted ?? quoted);
     found.set(name, keys);
   }
   return found;

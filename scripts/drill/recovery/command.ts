@@ -10,7 +10,14 @@ import { requireLab } from "../../systems/connect";
 import { Interrupted } from "../../command/errors";
 import { PAGE_WITHIN, recovered, runCell, wasSilent, WELL_WITHIN, type RecoveryResult } from "./cell";
 import { openRecovery } from "./lab";
-import { quickCells, RECOVERY_FAULTS, RECOVERY_MOMENTS, sampleCells, type RecoveryCell } from "./table";
+import {
+  quickCells,
+  RECOVERY_FAULTS,
+  RECOVERY_MOMENTS,
+  sampleCells,
+  whyNotApplicable,
+  type RecoveryCell,
+} from "./table";
 
 interface RecoveryFlags {
   readonly quick: boolean;
@@ -78,9 +85,13 @@ Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers ne
         );
         const seed = flags.seed ?? (selected ? undefined : DEFAULT_SEED);
         const startedAt = new Date();
-        const cells = (flags.quick ? quickCells() : cellsOf({ ...flags, seed })).filter(
-          ({ fault }) => lab.tailnet || !fault.tailnet,
-        );
+        const wanted = flags.quick ? quickCells() : cellsOf({ ...flags, seed });
+        const cells = wanted.filter(({ fault }) => !whyNotApplicable(fault, env, lab));
+        if (cells.length === 0)
+          throw new Error(
+            `no selected fault applies: ${[...new Set(wanted.map(({ fault }) => whyNotApplicable(fault, env, lab)))].join("; ")}. ` +
+              "Fix: select other faults with --faults",
+          );
         const say = json ? (): undefined => undefined : write;
         const { scene, close } = await open(env, lab, { signal, say });
         const results: RecoveryResult[] = [];

@@ -1,6 +1,7 @@
 /** What is taken away, and at which moment: the rows and columns of the recovery drill. */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
+import { type Environment, type Lab } from "../../../environments/schema";
 import { Random } from "../../data/dataset/random";
 import type { Action } from "../../lab/break/breaker";
 import { CONSUL, NOMAD_SERVERS } from "../../lab/break/targets";
@@ -82,6 +83,22 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
   },
   { id: "tags", title: "the other app node's tags", action: "untag", at: [{ role: "other-node" }], tailnet: true },
 ];
+
+/** Why this lab cannot have the fault, or undefined when it can. */
+export function whyNotApplicable(
+  fault: RecoveryFault,
+  env: Environment,
+  lab: Pick<Lab, "tailnet">,
+): string | undefined {
+  if (fault.tailnet && !lab.tailnet) return "the lab has no tailnet";
+  if (fault.id === "vault" && !env.vault) return "the environment has no Vault";
+  if (
+    fault.id === "consul" &&
+    [...env.nodes, env.witness].some(({ tailnetAddress }) => env.consul.servers.includes(tailnetAddress ?? ""))
+  )
+    return "Consul's servers run on the nodes, and are lost with them in the faults node, nodes and power";
+  return undefined;
+}
 
 /** What goes on when the fault comes. */
 export const RECOVERY_MOMENTS = [
