@@ -10,6 +10,7 @@ import { cronEvery } from "../../contracts/schedule";
 import { CONVEX_BUCKETS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { parseEnvironment } from "../../environments/parse";
+import { backupSchema } from "../../environments/schema/backup";
 import { production } from "../../environments/example";
 import { environment, pinned } from "./worked-example";
 
@@ -194,10 +195,25 @@ describe("what the environment decides", () => {
     ],
     [
       "a refusal without a reason",
-      { clusterSnapshots: { consul: { permitted: false }, vault: { permitted: true } } },
-      /clusterSnapshots\.consul\.reason: is missing/,
+      { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: false } } },
+      /clusterSnapshots\.vault\.reason: is missing/,
     ],
   ])("planted: %s fails synth", (_what, backup, message) => {
     expect(() => other(backup)).toThrow(message);
   });
+});
+
+test.each([
+  ["s3:s3.example.com/backups", true],
+  ["s3:minio.example.com:9000/backups/gvfx/production", true],
+  ["s3://s3.example.com/backups/", true],
+  ["s3:http://127.0.0.1:9000/backups", true],
+  ["s3:https://s3.example.com/backups/production", true],
+  ["s3:s3.example.com", false],
+  ["s3:https://backups", false],
+  ["s3:httpstore.example.com/backups", false],
+  ["s3:key:secret@s3.example.com/backups", false],
+  ["s3.example.com/backups", false],
+])("the repository %s is accepted: %s", (repository, accepted) => {
+  expect(backupSchema.shape.s3.safeParse({ repository, region: "us-east-1" }).success).toBe(accepted);
 });

@@ -1,13 +1,22 @@
 /** Every job gets the same secrets from Nomad Variables as from Vault. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { App } from "cdktf";
 import { jobViolations } from "../../constructs/guardrails/rules";
 import { variablesRead } from "../../constructs/guardrails/templates";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { requireSecretsDelivered } from "../../constructs/jobs/secret-delivery";
+import { secretEnvTemplate } from "../../constructs/jobs/templates";
 import { renderJob } from "../../constructs/nomad/render";
 import { secretReaderRules } from "../../constructs/secrets/variable-workloads";
 import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
+import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
+import { templateWords } from "../../scripts/deploy/diff/texts";
+import { declareStacks, synthesizeGuarded } from "../../synth";
+import { colocated } from "../environments/colocated";
 import { everything, pinned, withoutVault } from "./worked-example";
 
 const tasksOf = (env: Environment, key: JobKey) =>
@@ -66,4 +75,35 @@ test("the backup has no settings for a snapshot of Vault", () => {
   const collect = tasksOf(withoutVault, "backup").find(({ Name }) => Name === "collect")!;
   const settings = collect.Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl;
   expect(Object.keys((JSON.parse(settings) as { clusterSnapshots: object }).clusterSnapshots)).toEqual(["consul"]);
+});
+
+test("gvfx diff names the secrets that a template starts to read, optional ones included", () => {
+  const reading = (...fields: string[]): string => secretEnvTemplate(withoutVault, JOBS.guardian, fields).data;
+  expect(templateWords("secrets.env", reading("ALERT_URL"), reading("ALERT_URL", "ALERT_TOKEN", "API_TOKEN"))).toEqual([
+    "reads secret secrets/app/api-token (API_TOKEN)",
+    "reads ALERT_TOKEN of secret secrets/ops/alert",
+  ]);
+});
+
+test("a snapshot of Vault is refused in an environment without Vault", () => {
+  const backup = { clusterSnapshots: { vault: { permitted: true } } };
+  expect(() => parseEnvironment("production", { ...colocated, dataPlane: { ...colocated.dataPlane, backup } })).toThrow(
+    /clusterSnapshots\.vault: asks for snapshots of Vault/,
+  );
+});
+
+test("all four stacks pass the guardrails without Vault, and foundation grants the secrets", () => {
+  const outdir = mkdtempSync(join(tmpdir(), "gvfx-no-vault-"));
+  try {
+    const app = new App({ outdir, stackTraces: false });
+    declareStacks(app, withoutVault, pinned);
+    synthesizeGuarded(app);
+    const read = (id: string): string => readFileSync(join(outdir, "stacks", id, "cdk.tf.json"), "utf8");
+    const stacks = readdirSync(join(outdir, "stacks")).sort();
+    expect(stacks).toEqual(["app", "cutover", "data-plane", "foundation"]);
+    expect(stacks.filter((id) => /hashicorp\/vault|"vault_\w+":/.test(read(id)))).toEqual([]);
+    expect(read("foundation").includes('"gvfx-secrets-gvfx-worker"')).toBe(true);
+  } finally {
+    rmSync(outdir, { recursive: true, force: true });
+  }
 });

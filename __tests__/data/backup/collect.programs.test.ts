@@ -202,11 +202,32 @@ describe("snapshots of the clusters", () => {
       expect(existsSync(join(at(BACKUP_PATHS.cluster), `${name}.snap`))).toBe(snapshot.taken);
   });
 
-  test("a token that is not in Vault is named", async () => {
+  test("without Vault, none is requested, and there is no warning", async () => {
+    expect((await collect({ clusterSnapshots: { consul: { permitted: true } } }, { VAULT_TOKEN: "" })).status).toBe(0);
+    expect(manifest().cluster).toMatchObject({
+      nomad: { taken: true },
+      consul: { taken: true },
+      vault: { taken: false },
+    });
+    expect(services.asked.filter((path) => path.includes("/v1/sys"))).toEqual([]);
+    expect(folder.step("warnings")).toBe("");
+  });
+
+  test.each([
+    ["a standby's redirect is followed", "/standby", true],
+    ["a trailing slash in Vault's address is ignored", "/", true],
+    ["planted: a redirect loop ends with a warning", "/standby/standby/standby", false],
+  ])("%s", async (_what, suffix, taken) => {
+    const vault = { permitted: true, address: `${services.url}${suffix}` };
+    expect((await collect({ clusterSnapshots: { consul: { permitted: true }, vault } })).status).toBe(0);
+    expect([manifest().cluster.vault.taken, folder.step("warnings") === ""]).toEqual([taken, taken]);
+  });
+
+  test("a token that is not set is named", async () => {
     await collect({}, { CONSUL_SNAPSHOT_TOKEN: "" });
     expect(manifest().cluster.consul).toEqual({
       taken: false,
-      reason: "Consul gave no snapshot: CONSUL_SNAPSHOT_TOKEN is not in Vault (ops/backup-access)",
+      reason: "Consul gave no snapshot: CONSUL_SNAPSHOT_TOKEN is not set (ops/backup-access)",
     });
   });
 });

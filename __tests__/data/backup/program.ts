@@ -60,7 +60,7 @@ export interface Settings {
   stepMs: number;
   clusterSnapshots: {
     consul: { permitted: boolean; reason?: string };
-    vault: { permitted: boolean; reason?: string; address?: string };
+    vault?: { permitted: boolean; reason?: string; address?: string };
   };
   reserveBytes: number;
   dataNode: string;

@@ -122,7 +122,7 @@ describeUnless(missing, "the repository", () => {
     writeFileSync(join(folder.root, "key"), "another key\n");
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
-      stdout: expect.stringContaining("is given the key that Vault has now"),
+      stdout: expect.stringContaining("is given the current key"),
     });
     const former = join(folder.root, "former");
     writeFileSync(former, "the key\n");
@@ -132,12 +132,25 @@ describeUnless(missing, "the repository", () => {
         spawnSync("restic", ["--no-cache", "-r", repository, "--password-file", former, "cat", "config"]).status,
       ).not.toBe(0);
     }
-    // The key before is in Vault until the next rotation, and means nothing any more.
+    // The key before is stored until the next rotation, and means nothing any more.
     nextRun();
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
       stdout: expect.not.stringContaining("is given the key"),
     });
+  });
+
+  test("a key that is rendered anew during a run does not disturb that run", () => {
+    const bin = join(folder.root, "bin");
+    const real = spawnSync("sh", ["-c", "command -v restic"], { encoding: "utf8" }).stdout.trim();
+    mkdirSync(bin);
+    // The real restic, after which the file changes as it does when Nomad renders a rotated key.
+    const wrapper = `#!/bin/sh\n"${real}" "$@" || exit\n[ "$2" != backup ] || echo rotated >"${folder.root}/key"\n`;
+    writeFileSync(join(bin, "restic"), wrapper, { mode: 0o755 });
+    expect(store({ PATH: `${bin}:${process.env.PATH}` }).status).toBe(0);
+    expect(readFileSync(join(folder.root, "key"), "utf8")).toBe("rotated\n");
+    expect([folder.step("checked"), folder.step("check-failed")]).toEqual(["", undefined]);
+    expect(readdirSync(folder.root).filter((name) => name.startsWith("key."))).toEqual([]);
   });
 
   test("planted: a wrong key stores nothing and says which key it is", () => {
@@ -147,7 +160,7 @@ describeUnless(missing, "the repository", () => {
     const { status, stderr } = store();
     expect([status, stderr, folder.step("stored")]).toEqual([
       1,
-      expect.stringContaining("does not open with the key in Vault (ops/backup)"),
+      expect.stringContaining("does not open with the current key (ops/backup)"),
       undefined,
     ]);
     expect(folder.step("failed")).toContain("does not open");
@@ -356,7 +369,7 @@ describeUnless(missing, "the repository", () => {
     expect(store({ ...s3(), BACKUP_S3_SECRET_KEY: "" }).status).toBe(0);
     expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
       undefined,
-      expect.stringContaining("BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not in Vault (ops/backup-access)"),
+      expect.stringContaining("BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)"),
     ]);
     expect(existsSync(join(folder.data, "steps/stored"))).toBe(true);
     writeFileSync(copyAt(), "a file in its place");

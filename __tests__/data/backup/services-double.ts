@@ -70,6 +70,9 @@ export class ServicesDouble {
     if (url.pathname === "/heartbeat") return (void this.heartbeats.push(req.headers.authorization), send(200, ""));
     if (url.pathname.startsWith("/v1/var/"))
       return token("x-nomad-token", "nomad-secret") ? this.variableAnswer(req.method!, url, body, send) : send(403, "");
+    // A Vault standby redirects to the active server.
+    if (url.pathname.startsWith("/standby/"))
+      return send(307, "", { location: `${this.url}${url.pathname.slice("/standby".length)}` });
     const snapshots = {
       "/v1/operator/snapshot": ["nomad", "x-nomad-token", "nomad-secret"],
       "/v1/snapshot": ["consul", "x-consul-token", "consul-secret"],

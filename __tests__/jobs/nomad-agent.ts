@@ -1,0 +1,91 @@
+/** A real Nomad dev agent with ACLs, on loopback. It runs raw_exec tasks, and contacts no Docker, Consul or cloud. */
+import { spawn, type ChildProcess } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+async function freePorts(count: number): Promise<number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
+}
+
+/** Repeats `read` until it returns something truthy without throwing. */
+export async function eventually<T>(what: string, read: () => T | Promise<T>): Promise<NonNullable<T>> {
+  let last: unknown;
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(100)) {
+    try {
+      const value = await read();
+      if (value) return value;
+    } catch (error) {
+      last = error;
+    }
+  }
+  throw new Error(`timed out waiting for ${what}`, { cause: last });
+}
+
+export class NomadAgent {
+  readonly folder = mkdtempSync(join(tmpdir(), "gvfx-nomad-"));
+  private readonly token = randomUUID();
+  private address = "";
+  private process: ChildProcess | undefined;
+
+  constructor(private readonly namespace: string) {}
+
+  async start(): Promise<void> {
+    const [http, rpc, serf, unused] = await freePorts(4);
+    this.address = `http://127.0.0.1:${http}`;
+    const config = join(this.folder, "agent.hcl");
+    writeFileSync(
+      config,
+      `data_dir = "${this.folder}/data"
+disable_update_check = true
+acl { enabled = true }
+ports { http = ${http}, rpc = ${rpc}, serf = ${serf} }
+consul { address = "127.0.0.1:${unused}", auto_advertise = false, server_auto_join = false, client_auto_join = false }
+client {
+  cpu_total_compute = 10000
+  options {
+    "driver.allowlist" = "raw_exec"
+    "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
+  }
+}
+`,
+    );
+    this.process = spawn("nomad", ["agent", "-dev", "-config", config], {
+      stdio: "ignore",
+      env: { PATH: process.env.PATH },
+    });
+    await eventually("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));
+    await this.call("POST", "namespace", { Name: this.namespace });
+    await eventually("the keyring", () => this.call("PUT", "var/ready", { Items: { ready: "yes" } }));
+  }
+
+  /** A dev agent stops its tasks when it is interrupted. */
+  async stop(): Promise<void> {
+    if (this.process?.exitCode === null && this.process.kill("SIGINT")) await once(this.process, "exit");
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  request(method: string, path: string, token: string, body?: unknown): Promise<Response> {
+    return fetch(`${this.address}/v1/${path}?namespace=${this.namespace}`, {
+      method,
+      headers: { "x-nomad-token": token },
+      body: JSON.stringify(body),
+    });
+  }
+
+  /** With the management token. */
+  async call<T>(method: string, path: string, body?: unknown): Promise<T> {
+    const response = await this.request(method, path, this.token, body);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
+    return JSON.parse(text || "{}") as T;
+  }
+}
