@@ -64,8 +64,8 @@ test("--all prints the details; without Vault, neither they nor the page name it
   const page = readFileSync(join("dist", "preview", "index.html"), "utf8");
   for (const shown of [written, page]) {
     expect(shown).toContain("secrets/app/trading");
-    // A guardrail's own text is the same for every environment.
-    expect(shown.replace("Templates and Vault blocks", "")).not.toMatch(/vault/i);
+    // The guardrails' texts are the same for every environment.
+    expect(shown.replace(/<ul class="rules">[^]*?<\/ul>/, "")).not.toMatch(/vault/i);
   }
   expect(written.match(/existing\s+Consul\s+server/g)).toHaveLength(3);
   expect(page).toContain("3 servers on the nodes");

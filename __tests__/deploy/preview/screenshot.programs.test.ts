@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
 import { previewPage } from "../../../scripts/deploy/preview/page";
+import { colocated } from "../../environments/colocated";
 import { CHROMIUM, launchChromium } from "./chromium";
 import { LONG_NAMES, modelOf } from "./platform";
 
@@ -72,6 +73,13 @@ there(
     test.each(WIDTHS)("%i pixels, the longest names that an environment may have: the same", async (width) => {
       const page = await opened(previewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
+      await page.close();
+    });
+
+    test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: the same", async (width) => {
+      const page = await opened(previewPage(modelOf(colocated)), { width, scheme: "light" });
+      expect(await faults(page)).toEqual([]);
+      await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
       await page.close();
     });
 
