@@ -50,6 +50,14 @@ describe("an operator's tokens", () => {
     expect(connection.consul().token).toBe("value of operator-consul-token");
   });
 
+  test("are missing while the state is still empty, and a damaged state is named", () => {
+    const file = join(folder, "foundation.tfstate");
+    writeFileSync(file, "");
+    expect(() => connect(env, {}).nomad("reader")).toThrow(MissingCredential);
+    writeFileSync(file, '{"outputs": {"reader-token": {"value": "cut off');
+    expect(() => connect(env, {}).nomad("reader")).toThrow(`${file}.backup`);
+  });
+
   test("that are exported come first", () => {
     deploy("foundation", ["reader-token", "nomad-ca"]);
     deploy("cutover", ["operator-consul-token"]);

@@ -51,7 +51,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
     .addHelpText(
       "after",
       `
-Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs and the newest backup, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, a token that reads secrets (the operator's or cutover operator's NOMAD_TOKEN; with Vault, VAULT_TOKEN) the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
+Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs and the newest backup, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, a token that reads secrets (the operator's NOMAD_TOKEN; with Vault, VAULT_TOKEN) the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
 Nomad and Consul tokens that are not set come from a local Terraform state.
 Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
 Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when no problem was found but something could not be checked.`,

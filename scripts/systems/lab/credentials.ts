@@ -1,9 +1,11 @@
 /** How the operator's machine gets into the lab: addresses from the environment, credentials from the Terraform states. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { containerName } from "../../../constructs/lab/names";
+import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
+import { parseJson } from "../../command/json";
 
 /** An API with its token and the CA of its certificate. */
 export interface Endpoint {
@@ -34,7 +36,14 @@ export function stackOutputs(env: Environment, stack: string): Outputs | undefin
     );
   const file = join(env.backend.folder, `${stack}.tfstate`);
   if (!existsSync(file)) return undefined;
-  const { outputs = {} } = JSON.parse(readFileSync(file, "utf8")) as { outputs?: Outputs };
+  // Terraform creates an empty file when it first locks the state.
+  const state = parseJson(readText(file).trim() || "{}");
+  if (typeof state !== "object" || state === null)
+    throw new Error(
+      `${file} is not a Terraform state, so its outputs cannot be read.\n` +
+        `Fix: wait for a running deploy to finish, or restore the file from ${file}.backup`,
+    );
+  const { outputs = {} } = state as { outputs?: Outputs };
   return Object.keys(outputs).length > 0 ? outputs : undefined;
 }
 

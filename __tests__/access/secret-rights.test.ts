@@ -1,0 +1,21 @@
+import { migrationSecretVariables } from "../../constructs/access/secret-rights";
+import { parseEnvironment } from "../../environments/parse";
+import { colocated } from "../environments/colocated";
+import { production, synthesize } from "./identities";
+
+const env = parseEnvironment("production", colocated);
+
+test("the migration reads the path with the exchange's keys only when it copies a database", () => {
+  expect(migrationSecretVariables(env)).toContain("secrets/app/trading");
+  const withoutDatabase = { ...env, dataMove: { ...env.dataMove, timescale: undefined } };
+  expect(migrationSecretVariables(withoutDatabase).sort()).toEqual([
+    "secrets/app/api-token",
+    "secrets/data/convex-admin",
+    "secrets/ops/alert",
+  ]);
+});
+
+test("with Vault, no Nomad token has rights to secret variables", () => {
+  expect(migrationSecretVariables(production)).toEqual([]);
+  expect(JSON.stringify(synthesize(production).resource.nomad_acl_policy)).not.toContain("secret");
+});
