@@ -61,4 +61,10 @@ export function nomadJwksUrl(domain: string): string {
   return `https://${nomadApiName(domain)}:${CLUSTER_PORTS.nomadHttp}/.well-known/jwks.json`;
 }
 
+/** The same keys on the reader's own node, without DNS. A stale read answers while Nomad elects a leader. */
+export const LOCAL_JWKS_URL = `https://127.0.0.1:${CLUSTER_PORTS.nomadHttp}/.well-known/jwks.json?stale`;
+
+/** Node metadata of the two app nodes in an adopted cluster, whose node classes and other clients are the operator's. */
+export const APP_NODE_META = { key: "gvfx_role", value: "app" } as const;
+
 export { PLATFORM_SERVICES, servicesOf } from "./services";

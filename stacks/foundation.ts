@@ -2,9 +2,10 @@
 import { TerraformOutput, type ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
-import type { Environment } from "../environments/schema";
+import { hasExistingConsul, type Environment } from "../environments/schema";
 import { NomadAccess } from "../constructs/access/nomad-access";
 import { AclBootstrap } from "../constructs/cluster/acl-bootstrap";
+import { ForeignAppGuard } from "../constructs/cluster/adopt/app-guard";
 import { clusterNodes } from "../constructs/cluster/node";
 import { OwnershipCheck } from "../constructs/cluster/ownership-check";
 import { ClusterPki } from "../constructs/cluster/pki";
@@ -13,9 +14,12 @@ import { NodeRollout } from "../constructs/cluster/rollout";
 import { WitnessMachine } from "../constructs/cluster/witness-machine";
 import { ConsulAgentTokens } from "../constructs/consul/consul-agent-tokens";
 import { ConsulWorkloads } from "../constructs/consul/consul-workloads";
+import { ForeignWorkloads } from "../constructs/consul/foreign-workloads";
+import { consulJwksUrl } from "../constructs/consul/jwks";
 import { labLogin, type LabLogin } from "../constructs/lab/login";
 import { labWitnessKey, WitnessJoin } from "../constructs/lab/witness-join";
 import { nomadProvider } from "../constructs/nomad/provider";
+import { VariableWorkloads } from "../constructs/secrets/variable-workloads";
 import { VaultWorkloads } from "../constructs/secrets/vault-workloads";
 import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
@@ -49,7 +53,8 @@ export class FoundationStack extends PlatformStack {
         ? new WitnessName(this, "witness-name", environment)
         : undefined;
     const login = lab && labLogin(this, lab);
-    const labWitness = login?.machines[environment.witness.name];
+    // A witness with a device name is on the tailnet already.
+    const labWitness = environment.witness.tailnetName ? undefined : login?.machines[environment.witness.name];
     const tailnet = hasTailnet(environment)
       ? new Tailnet(this, "tailnet", {
           environment,
@@ -82,7 +87,12 @@ export class FoundationStack extends PlatformStack {
     });
     this.nomadCaPem = pki.caCertPem;
 
-    const agentTokens = new ConsulAgentTokens(this, "consul-agents", { appNodes, witness: environment.witness.name });
+    const agentTokens = new ConsulAgentTokens(this, "consul-agents", {
+      appNodes,
+      witness: environment.witness.name,
+      existingAgents: nodes.map(({ name }) => name).filter((name) => hasExistingConsul(environment, name)),
+      adopted: nomad.adopt && { namespace },
+    });
     const before: ITerraformDependable[] = [
       ...ownership.passed,
       ...(tailnet ? [tailnet.policy, ...tailnet.nodes] : []),
@@ -113,7 +123,12 @@ export class FoundationStack extends PlatformStack {
     });
     nomadProvider(this, { environment, caPem: pki.establishedCaPem, token: acl.managementToken });
 
-    const access = new NomadAccess(this, "access", { namespace, protect, dependsOn: [acl.done] });
+    const access = new NomadAccess(this, "access", {
+      namespace,
+      protect,
+      secretVariables: !vault,
+      dependsOn: [acl.done],
+    });
     const workloads = { namespace, jwksCaPem: pki.caCertPem, protect, dependsOn: [acl.done] };
     if (vault)
       new VaultWorkloads(this, "vault-workloads", {
@@ -124,13 +139,19 @@ export class FoundationStack extends PlatformStack {
         consulDomain: consul.domain,
         raftSnapshots: environment.dataPlane.backup.clusterSnapshots.vault?.permitted ?? false,
       });
-    new ConsulWorkloads(this, "consul-workloads", {
+    else new VariableWorkloads(this, "variable-workloads", { namespace, dependsOn: [access.namespace] });
+    const { authMethod } = new ConsulWorkloads(this, "consul-workloads", {
       ...workloads,
       domain: consul.domain,
+      jwksUrl: consulJwksUrl(environment),
       appNodes,
       // A retired legacy host is no rollback target, so the guardian needs no write access.
       guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,
     });
+    if (nomad.adopt) {
+      new ForeignWorkloads(this, "foreign-workloads", { authMethod: authMethod.name, namespace });
+      new ForeignAppGuard(this, "foreign-app", { namespace, dependsOn: [acl.done] });
+    }
 
     new TerraformOutput(this, "nomad-ca", {
       value: pki.caCertPem,

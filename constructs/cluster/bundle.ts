@@ -1,5 +1,5 @@
 /** Everything that a node is given: configuration, certificates, service units, each with where it goes and who may read it. */
-import type { Environment } from "../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
 import { FILE_MARK } from "./apply/files";
 import { EGRESS_SERVICE, egressFiles } from "./egress";
@@ -36,16 +36,11 @@ export interface NodeSecrets {
 
 const json = (block: Block): string => `${JSON.stringify(block, undefined, 2)}\n`;
 
-export function nodeBundle(
-  env: Environment,
-  node: ClusterNode,
-  nodes: readonly ClusterNode[],
-  secrets: NodeSecrets,
-): readonly BundleFile[] {
-  const nomad = nomadPaths(env);
+const open = { group: "root", mode: "0644", sensitive: false } as const;
+const secret = { group: "root", mode: "0600", sensitive: true } as const;
+
+function consulFiles(env: Environment, node: ClusterNode, tokens: NodeTokens): BundleFile[] {
   const consul = consulPaths(env);
-  const open = { group: "root", mode: "0644", sensitive: false } as const;
-  const secret = { group: "root", mode: "0600", sensitive: true } as const;
   return [
     { unit: "consul", ...open, path: consul.unit, content: consulUnit(env, node) },
     { unit: "consul", ...open, path: consul.config, content: json(consulAgentConfig(env, node)) },
@@ -53,10 +48,22 @@ export function nodeBundle(
       unit: "consul",
       ...secret,
       path: consul.secrets,
-      content: json(consulAgentSecrets(secrets.consul)),
+      content: json(consulAgentSecrets(tokens)),
       group: CONSUL_USER,
       mode: "0640",
     },
+  ];
+}
+
+export function nodeBundle(
+  env: Environment,
+  node: ClusterNode,
+  nodes: readonly ClusterNode[],
+  secrets: NodeSecrets,
+): readonly BundleFile[] {
+  const nomad = nomadPaths(env);
+  return [
+    ...(hasExistingConsul(env, node.name) ? [] : consulFiles(env, node, secrets.consul)),
     { unit: "nomad", ...open, path: nomad.unit, content: nomadUnit(env, node) },
     { unit: "nomad", ...open, path: nomad.config, content: json(nomadAgentConfig(env, node, nodes)) },
     {

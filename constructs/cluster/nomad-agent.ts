@@ -1,5 +1,12 @@
 /** Configuration of a node's Nomad agent, as the JSON that `nomad agent -config` reads. */
-import { consulAuthMethod, CONSUL_AUDIENCE, VAULT_AUDIENCE } from "../../contracts/identity";
+import {
+  APP_NODE_META,
+  consulAuthMethod,
+  CONSUL_AUDIENCE,
+  NOMAD_SERVER_SERVICE,
+  NOMAD_CLIENT_SERVICE,
+  VAULT_AUDIENCE,
+} from "../../contracts/identity";
 import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
 import { CLUSTER_PORTS, HOST_NETWORK, NODE_CLASS, TAILNET_CIDR } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -29,6 +36,7 @@ const RETRY_JOIN_INTERVAL = Duration.seconds(5);
 export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: readonly ClusterNode[]): Block {
   const { nomad } = env;
   const paths = nomadPaths(env);
+  const hasPlainClients = Boolean(nomad.adopt?.clients.length);
   return {
     name: node.name,
     region: nomad.region,
@@ -39,7 +47,7 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     disable_update_check: true,
     bind_addr: node.address,
     // Loopback too: the operator on the node needs no certificate name but localhost.
-    addresses: { http: `${node.address} 127.0.0.1` },
+    addresses: { http: `${node.address} 127.0.0.1`, ...(nomad.adopt && { rpc: node.address, serf: node.address }) },
     advertise: { http: node.address, rpc: node.address, serf: node.address },
     // A stopped agent is a node that will come back. Leaving would take a voter out of the quorum at every restart.
     leave_on_interrupt: false,
@@ -51,7 +59,9 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
       ca_file: paths.ca,
       cert_file: paths.certificate,
       key_file: paths.key,
-      verify_server_hostname: true,
+      // Clients without a certificate need both: with the hostname verified, Nomad accepts their connections and denies their requests.
+      verify_server_hostname: !hasPlainClients,
+      ...(hasPlainClients && { rpc_upgrade_mode: true }),
       // Vault and Consul fetch JWKS without a client certificate; tokens guard the HTTP API.
       verify_https_client: false,
     },
@@ -64,8 +74,9 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     server: serverBlock(env, nodes),
     // Three voters stay three in the Raft configuration while one is away: a restart never shrinks the cluster to two. Read when the cluster is formed, never after.
     autopilot: { min_quorum: nodes.length },
-    client: node.role === "app" ? clientBlock(node) : { enabled: false },
-    ...(node.role === "app" ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
+    // "false" does not override an adopted file, so a witness that was a client stays one.
+    client: node.role === "app" ? clientBlock(env, node) : { enabled: false },
+    ...(node.role === "app" && !nomad.adopt ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
     consul: consulBlock(env),
     ...(env.vault && { vault: vaultBlock(env.vault, node) }),
     // The rollout reads from it whether a server may be lost.
@@ -113,15 +124,22 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
   };
 }
 
-function clientBlock(node: AppClusterNode): Block {
+/** An adopted client keeps its class, default network and drivers, which foreign jobs depend on. */
+function clientBlock(env: Environment, node: AppClusterNode): Block {
   const { reserved, volumesRoot } = node.spec;
+  const { adopt } = env.nomad;
   return {
     enabled: true,
-    node_class: NODE_CLASS.app,
-    // A port without a host network would be published on the interface of the default route: here that is the tailnet's as well.
-    network_interface: `{{ GetAllInterfaces | include "network" "${TAILNET_CIDR}" | attr "name" }}`,
+    ...(!adopt && {
+      node_class: NODE_CLASS.app,
+      // A port without a host network would be published on the interface of the default route: here that is the tailnet's as well.
+      network_interface: `{{ GetAllInterfaces | include "network" "${TAILNET_CIDR}" | attr "name" }}`,
+    }),
     host_network: [{ [HOST_NETWORK]: { cidr: TAILNET_CIDR } }],
-    meta: { tailnet_address: node.address, node: node.name },
+    meta: {
+      tailnet_address: node.address,
+      ...(adopt ? { [APP_NODE_META.key]: APP_NODE_META.value } : { node: node.name }),
+    },
     reserved: { cpu: reserved.cpuMhz, memory: reserved.memory.mib, disk: reserved.disk.mib },
     // A backup an hour leaves three allocations, and the worker's are among them. Beyond this, a client removes the oldest with their logs.
     gc_max_allocs: 500,
@@ -130,7 +148,7 @@ function clientBlock(node: AppClusterNode): Block {
       // Tailnet nodes have no metadata service; the probes for one would leave the tailnet, and each start would wait for them.
       "fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce",
       // Containers only: exec runs beside the keys, and would inherit the agent's protection from the OOM killer.
-      "driver.allowlist": "docker",
+      ...(adopt ? dockerOptions(env) : { "driver.allowlist": "docker" }),
     },
     // Without limit: by default a template gives up after about five minutes of an outage of Consul, Vault or Nomad, and its task is killed.
     template: { consul_retry: { attempts: 0 }, vault_retry: { attempts: 0 }, nomad_retry: { attempts: 0 } },
@@ -145,14 +163,28 @@ export function volumeFolder(root: string, volume: string): string {
   return `${root}/${volume}`;
 }
 
-function dockerPlugin({ images }: Environment): Block {
+function dockerPlugin(env: Environment): Block {
+  // Jobs mount named host volumes only, never a path of the node.
+  return { volumes: { enabled: false }, ...dockerSettings(env) };
+}
+
+/** What the platform's jobs need of the Docker plugin, on an adopted node too. */
+export function dockerSettings({ images }: Environment): { readonly gc: Block; readonly auth?: Block } {
   const { credentials } = images.registry;
   return {
-    // Jobs mount named host volumes only, never a path of the node.
-    volumes: { enabled: false },
     gc: { image_delay: `${IMAGE_DELAY}` },
     ...(credentials.delivery === "node-file" ? { auth: { config: credentials.path } } : {}),
     ...(credentials.delivery === "credential-helper" ? { auth: { helper: credentials.helper } } : {}),
+  };
+}
+
+/** The same as client options. Nomad merges them with the operator's options, and ignores them when there is a plugin block. */
+function dockerOptions(env: Environment): Block {
+  const { gc, auth } = dockerSettings(env);
+  return {
+    "docker.cleanup.image.delay": gc.image_delay,
+    "docker.auth.config": auth?.config,
+    "docker.auth.helper": auth?.helper,
   };
 }
 
@@ -160,6 +192,12 @@ function consulBlock({ nomad }: Environment): Block {
   const identity = { aud: [CONSUL_AUDIENCE], ttl: `${IDENTITY_TTL}` };
   return {
     address: `127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
+    // Defaults that an adopted file may have changed.
+    ...(nomad.adopt && {
+      ssl: false,
+      server_service_name: NOMAD_SERVER_SERVICE,
+      client_service_name: NOMAD_CLIENT_SERVICE,
+    }),
     auto_advertise: true,
     // Two HTTP addresses are bound; the check, and JWKS readers, use the one that others reach.
     checks_use_advertise: true,
@@ -179,6 +217,7 @@ function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode)
     jwt_auth_backend_path: vault.authPath,
     default_identity: { aud: [VAULT_AUDIENCE], ttl: `${IDENTITY_TTL}` },
     address: vault.address,
+    ...(vault.namespace !== undefined && { namespace: vault.namespace }),
     // Clients log in to Vault; a server-only node has no need of the authority's file.
     ...(node.role === "app" && vault.caFile !== undefined ? { ca_file: vault.caFile } : {}),
   };

@@ -3,6 +3,7 @@ import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { TerraformData } from "../state/terraform-data";
+import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "./adopt/survey";
 import { REFUSE_FOREIGN_NODE, ownershipSettings } from "./apply/ownership";
 import { AS_ROOT, formatSettings } from "./apply/script";
 import { assertPlain } from "./bundle";
@@ -24,7 +25,7 @@ export interface OwnershipCheckProps {
 
 /** Runs once per machine. The apply script repeats the same check on every later rollout. */
 export class OwnershipCheck extends Construct {
-  /** Every node is blank or ours. */
+  /** Every node is blank, ours, or fit for adoption. */
   readonly passed: ITerraformDependable[];
 
   constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
@@ -57,8 +58,9 @@ function checkScript(env: Environment, { name }: ClusterNode): string {
   return [
     "#!/bin/sh\nset -eu",
     `trap 'rm -rf ${FOLDER} ${FOLDER}-*.sh' EXIT`,
-    ...formatSettings({ node: name, ...ownershipSettings(env) }),
+    ...formatSettings({ node: name, ...ownershipSettings(env, "", name), ...adoptionSettings(env, name) }),
     AS_ROOT,
     REFUSE_FOREIGN_NODE,
+    ...(env.nomad.adopt ? [SURVEY, REFUSE_UNADOPTABLE, '[ -z "$former" ] || refuse_unadoptable'] : []),
   ].join("\n");
 }

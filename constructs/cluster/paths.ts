@@ -5,6 +5,8 @@ export const PROGRAMS = "/usr/local/bin";
 export const UNITS = "/etc/systemd/system";
 /** What the apply script remembers of its last run; root only. */
 export const ROLLOUT_STATE = "/var/lib/gvfx-rollout";
+/** What adoption keeps of the former Nomad agent, and its rollback script; root only. */
+export const ADOPTION_STATE = "/var/lib/gvfx-adoption";
 /** Archives of programs; an operator may place one here when the node has no way out. */
 export const PROGRAM_CACHE = "/var/cache/gvfx-rollout";
 /** Below the SSH user's home, so no other user of the node can reach it. */
@@ -22,6 +24,11 @@ export function nomadPaths({ nomad: { configDir, dataDir } }: Pick<Environment, 
     keyring: `${dataDir}/server/serf.keyring`,
     unit: `${UNITS}/nomad.service`,
   };
+}
+
+/** Copies of an adopted agent's configuration files. The agent reads them before the platform's own. */
+export function adoptedConfigDir({ nomad }: Pick<Environment, "nomad">): string {
+  return `${nomad.configDir}/adopted`;
 }
 
 /** Files of the Consul agent, likewise. */

@@ -15,7 +15,11 @@ export function foundationProviders(scope: Construct, environment: Environment):
   // VAULT_TOKEN, CONSUL_HTTP_TOKEN. No child token: it is one more secret, and could expire in the middle of an apply.
   const { vault } = environment;
   if (vault)
-    new VaultProvider(scope, "vault", { address: vault.operatorAddress ?? vault.address, skipChildToken: true });
+    new VaultProvider(scope, "vault", {
+      address: vault.operatorAddress ?? vault.address,
+      namespace: vault.namespace,
+      skipChildToken: true,
+    });
   consulProvider(scope, environment);
   // TAILSCALE_OAUTH_CLIENT_ID and _SECRET, or TAILSCALE_API_KEY.
   if (environment.tailnet.enabled) {

@@ -45,6 +45,8 @@ interface Delivery {
  * Then the running servers take the change one after the other. The cluster must
  * be healthy before and after each.
  *
+ * Adoption adds `prepare` before the start, and `settle`, a turn that runs only once, after it.
+ *
  * A step runs again when its delivery changes. The state holds a hash of the
  * delivery, never its content.
  */
@@ -58,19 +60,17 @@ export class NodeRollout extends Construct {
     const script = new TerraformLocal(this, "script", APPLY_BODY);
     const deliveries = props.nodes.map((node) => this.delivery(node, script, props));
 
-    const starts = deliveries.map((delivery) => this.step("start", delivery, props.dependsOn ?? []));
-    const turns: TerraformData[] = [];
-    for (const { name } of rolloutOrder(props.nodes)) {
-      const before = turns.at(-1);
-      turns.push(
-        this.step(
-          "turn",
-          deliveries.find((d) => d.node.name === name)!,
-          before ? [before] : starts,
-        ),
-      );
-    }
-    this.quorum = turns.at(-1)!;
+    const inOrder = rolloutOrder(props.nodes).map(({ name }) => deliveries.find((d) => d.node.name === name)!);
+    const adopts = props.env.nomad.adopt !== undefined;
+
+    let before = props.dependsOn ?? [];
+    if (adopts) before = deliveries.map((delivery) => this.step("prepare", delivery, before));
+    before = deliveries.map((delivery) => this.step("start", delivery, before));
+    // The app nodes leave the switch's long heartbeats first: their restart is then covered by a leader that still has them.
+    for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
+      before = [this.step("settle", delivery, before)];
+    for (const delivery of inOrder) before = [this.step("turn", delivery, before)];
+    this.quorum = before[0];
   }
 
   private delivery(
@@ -92,7 +92,7 @@ export class NodeRollout extends Construct {
   }
 
   private step(
-    mode: ApplyMode,
+    step: ApplyMode | "settle",
     { node, script, settings, bundle, connection, machineId }: Delivery,
     dependsOn: ITerraformDependable[],
   ): TerraformData {
@@ -111,20 +111,23 @@ export class NodeRollout extends Construct {
     };
     const apply: RemoteExecProvisioner = {
       type: "remote-exec",
-      inline: [applyHead(mode), settings.asString, script.asString],
+      inline: [applyHead(step === "settle" ? "turn" : step), settings.asString, script.asString],
       connection: inFolder,
     };
 
-    return new TerraformData(this, `${mode}-${node.name}`, {
-      triggersReplace: {
-        // A hash of random keys reveals nothing of them, and a plan has to show that the bundle changed.
-        bundle: Fn.nonsensitive(Fn.sha256(bundle.asString)),
-        settings: Fn.sha256(settings.asString),
-        script: Fn.sha256(script.asString),
-        // A replacement may keep the name and address of a lost machine, but it has its own host key.
-        hostKey: Fn.sha256(node.ssh.hostKey),
-        ...(machineId ? { machine: machineId } : {}),
-      },
+    return new TerraformData(this, `${step}-${node.name}`, {
+      triggersReplace:
+        step === "settle"
+          ? undefined
+          : {
+              // A hash of random keys reveals nothing of them, and a plan has to show that the bundle changed.
+              bundle: Fn.nonsensitive(Fn.sha256(bundle.asString)),
+              settings: Fn.sha256(settings.asString),
+              script: Fn.sha256(script.asString),
+              // A replacement may keep the name and address of a lost machine, but it has its own host key.
+              hostKey: Fn.sha256(node.ssh.hostKey),
+              ...(machineId ? { machine: machineId } : {}),
+            },
       provisioners: [folder, delivery, apply],
       dependsOn,
     });

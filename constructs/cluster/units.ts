@@ -1,9 +1,12 @@
 /** systemd units of the two agents. */
+import { nomadApiName } from "../../contracts/identity";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import type { Environment } from "../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../environments/schema";
+import { needsJwksHostsEntry } from "../consul/jwks";
+import { HOSTS_MARK } from "./adopt/rollback";
 import type { ClusterNode } from "./node";
-import { consulPaths, nomadPaths, PROGRAMS } from "./paths";
+import { adoptedConfigDir, consulPaths, nomadPaths, PROGRAMS } from "./paths";
 
 /** User that the Consul agent runs as; it answers DNS to the whole tailnet, so it is not root. */
 export const CONSUL_USER = "consul";
@@ -25,6 +28,8 @@ interface UnitText {
   readonly description: string;
   readonly documentation: string;
   readonly after: readonly string[];
+  /** The operator's units: ordered before this one when they start, and never started by it. */
+  readonly foreign?: readonly string[];
   readonly address: string;
   readonly service: readonly string[];
 }
@@ -38,7 +43,7 @@ function unit(u: UnitText): string {
 Description=${u.description}
 Documentation=${u.documentation}
 Wants=network-online.target ${u.after.join(" ")}
-After=network-online.target ${u.after.join(" ")}
+After=network-online.target ${[...u.after, ...(u.foreign ?? [])].join(" ")}
 # An agent that cannot start is tried for ever: nobody is awake to start it after a cold start.
 StartLimitIntervalSec=0
 
@@ -60,15 +65,25 @@ WantedBy=multi-user.target
 export function nomadUnit(env: Environment, node: ClusterNode): string {
   const paths = nomadPaths(env);
   const isClient = node.role === "app";
+  const consul = ["consul.service"];
+  const existingConsul = hasExistingConsul(env, node.name);
+  const configs = [...(env.nomad.adopt ? [adoptedConfigDir(env)] : []), paths.config, paths.secrets];
+  // At every start, because cloud-init may rewrite the file at boot.
+  const hostsEntry = `127.0.0.1 ${nomadApiName(env.consul.domain)} ${HOSTS_MARK}`;
   return unit({
     description: isClient ? "Nomad agent (server and client)" : "Nomad agent (server)",
     documentation: "https://developer.hashicorp.com/nomad/docs",
-    after: ["tailscaled.service", "consul.service", ...(isClient ? ["docker.service"] : [])],
+    after: ["tailscaled.service", ...(existingConsul ? [] : consul), ...(isClient ? ["docker.service"] : [])],
+    // An adopted witness may be a client too.
+    foreign: [...(existingConsul ? consul : []), ...(env.nomad.adopt && !isClient ? ["docker.service"] : [])],
     address: node.address,
     service: [
       ...(isClient ? [`ExecStartPre=-/bin/sh -c '${REMOVE_ENDED}'`] : []),
+      ...(needsJwksHostsEntry(env, node.address)
+        ? [`ExecStartPre=-/bin/sh -c 'grep -qxF "${hostsEntry}" /etc/hosts || echo "${hostsEntry}" >>/etc/hosts'`]
+        : []),
       // Files by name: a folder would be read whole, and a package's example or the registry's credentials lie there too.
-      `ExecStart=${PROGRAMS}/nomad agent -config=${paths.config} -config=${paths.secrets}`,
+      `ExecStart=${PROGRAMS}/nomad agent ${configs.map((path) => `-config=${path}`).join(" ")}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       // SIGINT stops at once and leaves nothing (leave_on_interrupt = false); containers and their log collectors live on.
       "KillSignal=SIGINT",

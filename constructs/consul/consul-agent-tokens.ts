@@ -3,21 +3,32 @@ import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken } from "@cdktf/provider-consul/lib/acl-token";
 import { DataConsulAclTokenSecretId } from "@cdktf/provider-consul/lib/data-consul-acl-token-secret-id";
 import { Construct } from "constructs";
-import { consulAgentRules, dnsRules, nomadAgentRules, consulPolicyText, type ConsulRules } from "./consul-rules";
+import {
+  adoptedNomadAgentRules,
+  consulAgentRules,
+  dnsRules,
+  nomadAgentRules,
+  consulPolicyText,
+  type ConsulRules,
+} from "./consul-rules";
 
 export interface ConsulAgentTokensProps {
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
   /** Consul node name of the witness, whose Nomad agent is a server only. */
   readonly witness: string;
+  /** Nodes whose Consul agent is the operator's and keeps its own tokens. @default none */
+  readonly existingAgents?: readonly string[];
+  /** Set when the Nomad agents also run the operator's jobs, outside the platform's namespace. @default they do not */
+  readonly adopted?: { readonly namespace: string };
 }
 
-/** Secret ids of one node, each for one setting. They are in the state of this stack. */
+/** Secret ids of one node, each for one setting; an existing Consul agent has neither `agent` nor `dns`. They are in the state of this stack. */
 export interface NodeTokens {
   /** `acl.tokens.agent` of the Consul agent. Never its `default`: that would lend it to requests without a token. */
-  readonly agent: string;
+  readonly agent?: string;
   /** `acl.tokens.dns` of the Consul agent: what it answers DNS with. */
-  readonly dns: string;
+  readonly dns?: string;
   /** `consul.token` of the Nomad agent. */
   readonly nomad: string;
 }
@@ -38,9 +49,17 @@ export class ConsulAgentTokens extends Construct {
       nodes.map((node) => [
         node,
         {
-          agent: this.token(node, "agent", consulAgentRules(node)),
-          dns: this.token(node, "dns", dnsRules()),
-          nomad: this.token(node, "nomad", nomadAgentRules(node, node !== props.witness)),
+          ...(!props.existingAgents?.includes(node) && {
+            agent: this.token(node, "agent", consulAgentRules(node)),
+            dns: this.token(node, "dns", dnsRules()),
+          }),
+          nomad: this.token(
+            node,
+            "nomad",
+            props.adopted
+              ? adoptedNomadAgentRules(node, props.adopted.namespace)
+              : nomadAgentRules(node, node !== props.witness),
+          ),
         },
       ]),
     );

@@ -8,7 +8,7 @@ import { kvPaths } from "../../contracts/kv";
 import { JOB_KEYS, JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
-type Access = { readonly policy: "read" | "write" };
+type Access = { readonly policy: "read" | "write" | "deny" };
 type Rules = Readonly<Record<string, Access>>;
 
 /** A Consul ACL policy; what no rule grants is denied where the default policy is deny. */
@@ -120,6 +120,20 @@ export function nomadAgentRules(node: string, runsAllocations: boolean): ConsulR
       [NOMAD_SERVER_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE, ...PLATFORM_SERVICES] : [])],
       WRITE,
     ),
+  };
+}
+
+/** In an adopted cluster, jobs that were registered without an identity use the agent's token for their services and templates. */
+export function adoptedNomadAgentRules(node: string, namespace: string): ConsulRules {
+  return { ...foreignTaskRules(namespace), agent: { [node]: READ }, service_prefix: { "": WRITE } };
+}
+
+/** A task of a foreign job: its templates read the catalog, and every key but the platform's. */
+export function foreignTaskRules(namespace: string): ConsulRules {
+  return {
+    node_prefix: { "": READ },
+    service_prefix: { "": READ },
+    key_prefix: { "": READ, [`${namespace}/`]: { policy: "deny" } },
   };
 }
 

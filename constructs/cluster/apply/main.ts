@@ -1,7 +1,8 @@
 /** Shell: the order of things on one node. */
 
 /**
- * Two modes. `start`: a node whose server does not run, or has never been in a
+ * Three modes. `prepare`, for adoption only: everything that can be done while the former
+ * agent runs, so that all three servers then switch within seconds. `start`: a node whose server does not run, or has never been in a
  * cluster, is brought up at once: starting a server cannot cost a quorum, and
  * the first start of all three would wait for ever otherwise. `turn`: everything
  * else, one node after the other, with a healthy cluster before and after.
@@ -16,41 +17,46 @@ if command -v cloud-init >/dev/null 2>&1; then timeout "$settle_wait" cloud-init
 unpack
 ca=$(staged "$ca_file")
 
-if [ "$mode" = start ] && systemctl is-active --quiet nomad && formed; then
+if [ "$mode" = prepare ] && [ -z "$former" ]; then
+  say "has no Nomad agent to adopt"
+  exit 0
+fi
+[ "$mode" != turn ] || [ -z "$former" ] ||
+  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/adopt.md"
+if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed; then
   say "runs in its cluster; changes are for its turn"
   exit 0
 fi
 
-[ -r "$gossip_key_file" ] || fail "$gossip_key_file is missing, so the Consul agent could not speak to its servers; nothing was changed. It holds the gossip key of the existing Consul cluster (base64, one line, root only). From a node that has it: ssh OTHER sudo cat $gossip_key_file | ssh THIS 'sudo sh -c \"umask 077; cat >$gossip_key_file\"'. Then deploy foundation again"
-gossip_key=$(tr -d '[:space:]' <"$gossip_key_file")
-case $(printf '%s' "$gossip_key" | grep -c '^[A-Za-z0-9+/]*=*$')-$(printf '%s' "$gossip_key" | wc -c | tr -d ' ') in
-  1-24 | 1-32 | 1-44) ;;
-  *) fail "$gossip_key_file does not hold a key of 16, 24 or 32 bytes in base64, so nothing was changed; put the gossip key of the existing Consul cluster there (one line, as consul keygen writes it), and deploy foundation again" ;;
-esac
-printf '{ "encrypt": "%s" }\n' "$gossip_key" | add consul 0640 "$consul_user" "$gossip_config"
-if [ -n "$consul_ca_file" ]; then
-  [ -r "$consul_ca_file" ] || fail "$consul_ca_file is missing, so the Consul agent could not check its servers; nothing was changed. It holds the authority that signed the Consul servers' certificates (PEM). Copy it from a Consul server and deploy foundation again"
-  add consul 0644 "$consul_user" "$consul_ca_copy" <"$consul_ca_file"
+[ "$existing_consul" = yes ] || add_consul_trust
+if [ "$existing_consul" = yes ] && [ "$mode" != start ]; then await_existing_consul; fi
+
+if [ -n "$former" ] && ! under_way; then
+  [ "$mode" != prepare ] || refuse_unadoptable
+  # A deploy that resumes much later keeps the present state.
+  if [ "$mode" = prepare ] || [ -z "$(find "$kept/ready" -mmin -10 2>/dev/null)" ]; then keep; fi
 fi
 
 # Before the first change, so an interrupted deploy resumes on a node that it knows as its own.
 mkdir -p "$state"
 [ -e "$state/owner" ] || echo tv-goldviewfx-platform >"$state/owner"
+rm -f "$state/foreign-nomad"
+if [ "$existing_consul" = yes ]; then touch "$state/foreign-consul"; else rm -f "$state/foreign-consul"; fi
 
-program_ready consul "$consul_version" "$consul_url" "$consul_sha256"
+[ "$existing_consul" = yes ] || program_ready consul "$consul_version" "$consul_url" "$consul_sha256"
 program_ready nomad "$nomad_version" "$nomad_url" "$nomad_sha256"
 
-restart_consul=no
+[ -z "$former" ] || check_merged_config
+if [ "$mode" = start ] && [ "$adopt" = yes ] && { [ -n "$former" ] || [ -e "$kept/switching" ]; }; then tolerate_silent_clients; fi
+
 restart_nomad=no
-if out_of_date consul "$consul_version"; then restart_consul=yes; fi
-if out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
+if [ -n "$former" ] || out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
 
 # What does not take part cannot be missed. Before the first election nothing does.
-if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
+if [ "$restart_nomad" = yes ] && [ -z "$former" ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
 
-id -u "$consul_user" >/dev/null 2>&1 || useradd --system --user-group --no-create-home --home-dir "$consul_data" --shell /usr/sbin/nologin "$consul_user"
-mkdir -p "$nomad_data" "$consul_data"
-[ "$(stat -c %U "$consul_data")" = "$consul_user" ] || chown -R "$consul_user:$consul_user" "$consul_data"
+mkdir -p "$nomad_data"
+[ "$adopt" = no ] || mkdir -p "$adopted_config"
 # An empty folder is harmless: a stateful job refuses to initialise one unless it is told to.
 volumes | while read -r folder; do (umask 022 && mkdir -p "$folder"); done
 
@@ -71,27 +77,20 @@ elif [ -e "$egress_program" ]; then
   say "leaves by its own way again"
 fi
 
-program_place consul
+[ "$existing_consul" = yes ] || apply_consul
 program_place nomad
-write_files consul
+
+if [ "$mode" = prepare ]; then
+  under_way || set_min_quorum
+  say "ready to switch"
+  exit 0
+fi
+
+[ -z "$former" ] || begin_switch
 write_files nomad
 systemctl daemon-reload
-systemctl enable --quiet consul nomad
-
-if [ "$restart_consul" = yes ]; then
-  say "restarts consul"
-  (umask 022 && systemctl restart consul) || fail "Consul did not start; Nomad was not touched. On this node: journalctl -u consul -n 50. Then deploy foundation again"
-  deadline=$(($(date +%s) + consul_wait))
-  until curl --silent --fail --max-time 4 --noproxy '*' "http://127.0.0.1:$consul_http_port/v1/status/leader" 2>/dev/null | grep -q '^"..*"$'; do
-    if [ "$(date +%s)" -ge "$deadline" ]; then
-      [ "$mode" = start ] || fail "the Consul agent knows no leader $consul_wait s after its start, so Nomad was not touched. On this node: journalctl -u consul -n 50; consul members. Usual causes: another gossip key than the servers', port 8301 or 8300 closed between them, a wrong address in consul.servers, servers that demand a certificate of their clients (consul.autoEncrypt). Then deploy foundation again"
-      say "the Consul agent knows no leader yet; Nomad starts without it"
-      break
-    fi
-    sleep "$poll"
-  done
-  remember consul "$consul_version"
-fi
+systemctl enable --quiet nomad
+[ -z "$former" ] || kill_agent "$unit"
 
 if [ "$restart_nomad" = yes ]; then
   say "restarts nomad"
@@ -99,6 +98,7 @@ if [ "$restart_nomad" = yes ]; then
   await_answer
   remember nomad "$nomad_version"
 fi
+if [ "$mode" = turn ] && [ "$adopt" = yes ] && [ -e "$kept/switching" ]; then mv "$kept/switching" "$kept/switched"; fi
 
 if [ "$mode" = start ]; then
   say "started"

@@ -1,34 +1,46 @@
 /** Shell: finds Nomad and Consul installations that the platform did not create. Shared by foundation and doctor. */
-import type { Environment } from "../../../environments/schema";
+import { hasExistingConsul, type Environment } from "../../../environments/schema";
 import { consulPaths, nomadPaths, ROLLOUT_STATE } from "../paths";
 
 /** What an operator can do about a foreign installation. */
 export const FOREIGN_AGENT_FIX =
-  "Use a machine without Nomad and Consul; an existing cluster cannot be adopted yet. " +
+  "To keep Consul, list the node in consul.servers or consul.existingAgents. " +
+  "To keep Nomad, start its agent and set nomad.adopt (docs/adopt.md). " +
   "If nothing needs this installation, stop its agents and move the listed units and files away";
 
 /**
  * Variables that FOREIGN_AGENTS reads.
  * @param root prefix of every path, for tests
+ * @param name of the node. @default one without an existing Consul agent
  */
-export function ownershipSettings(env: Environment, root: string = ""): Readonly<Record<string, string>> {
+export function ownershipSettings(
+  env: Environment,
+  root: string = "",
+  name?: string,
+): Readonly<Record<string, string>> {
   const [nomad, consul] = [nomadPaths(env), consulPaths(env)];
-  const paths = [
-    ...Object.values(nomad),
-    ...Object.values(consul),
-    // The directories in /opt are the defaults of HashiCorp's packages.
-    ...[env.nomad.dataDir, "/opt/nomad/data"].flatMap((data) => [`${data}/server/raft`, `${data}/client/state.db`]),
-    ...[env.consul.dataDir, "/opt/consul"].flatMap((data) => [`${data}/raft`, `${data}/serf`]),
-  ];
   const placedByOperator = [env.consul.caFile, env.consul.gossipKeyFile, env.vault?.caFile];
-  return {
-    state: root + ROLLOUT_STATE,
-    consul_unit: root + consul.unit,
-    own_argument: `-config-file=${consul.gossip}`,
-    agent_paths: paths
+  const list = (paths: readonly string[]): string =>
+    paths
       .filter((path) => !placedByOperator.includes(path))
       .map((path) => root + path)
-      .join("\n"),
+      .join("\n");
+  return {
+    state: root + ROLLOUT_STATE,
+    adopt: env.nomad.adopt ? "yes" : "no",
+    existing_consul: name !== undefined && hasExistingConsul(env, name) ? "yes" : "no",
+    consul_unit: root + consul.unit,
+    own_argument: `-config-file=${consul.gossip}`,
+    own_nomad_argument: `-config=${nomad.secrets}`,
+    // The directories in /opt are the defaults of HashiCorp's packages.
+    nomad_paths: list([
+      ...Object.values(nomad),
+      ...[env.nomad.dataDir, "/opt/nomad/data"].flatMap((data) => [`${data}/server/raft`, `${data}/client/state.db`]),
+    ]),
+    consul_paths: list([
+      ...Object.values(consul),
+      ...[env.consul.dataDir, "/opt/consul"].flatMap((data) => [`${data}/raft`, `${data}/serf`]),
+    ]),
   };
 }
 
@@ -39,33 +51,56 @@ is_ours() {
   [ -e "$state/owner" ] || [ -e "$state/nomad" ] || [ -e "$state/consul" ] || grep -qsF -- "$own_argument" "$consul_unit"
 }
 
-# Arguments are not printed, since they may hold keys. An agent in a container with its own network is not in our way.
+# One agent of a marked node may still be the operator's: an existing Consul, or Nomad after a rollback.
+owns() { # PROGRAM
+  is_ours && [ ! -e "$state/foreign-$1" ]
+}
+
+# An agent in a container with its own network is not in our way.
+agent_pids() { # PROGRAM [ARGUMENT that excludes an agent]
+  printf '%s\n' "$processes" | awk -v program="$1" -v excluded="$2" -v network="$(ps -o netns= -p $$)" '
+    $1 + 0 == network + 0 && $3 ~ "(^|/)" program "[^/]*$" && $4 == "agent" && (excluded == "" || !index($0, excluded)) { print $2 }'
+}
+
+# Arguments are not printed, since they may hold keys.
 running_agents() { # PROGRAM
-  printf '%s\n' "$processes" | awk -v program="$1" -v network="$(ps -o netns= -p $$)" '
-    $1 + 0 == network + 0 && $3 ~ "(^|/)" program "[^/]*$" && $4 == "agent" { print "a running " program " agent (pid " $2 ")" }'
+  agent_pids "$1" '' | sed "s/.*/a running $1 agent (pid &)/"
+}
+
+# The pid of the Nomad agent that is still to be adopted; nothing when there is none.
+former_agent() {
+  [ "$adopt" = yes ] || return 0
+  processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
+  agent_pids nomad "$own_nomad_argument"
+}
+
+foreign_agent() { # PROGRAM PATHS
+  if ! owns "$1"; then
+    running_agents "$1"
+    systemctl show --property FragmentPath --value "$1.service" 2>/dev/null | grep . || true
+    printf '%s\n' "$2" | while IFS= read -r path; do
+      [ ! -e "$path" ] || printf '%s\n' "$path"
+    done
+  elif [ "$(systemctl show --property MainPID --value "$1.service")" = 0 ]; then
+    # Our unit is stopped, so an agent was started by hand. Listed again: a unit that crashed just now is no finding.
+    processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
+    running_agents "$1"
+  fi
 }
 
 foreign_agents() {
   processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
-  for agent in nomad consul; do
-    if ! is_ours; then
-      running_agents "$agent"
-      systemctl show --property FragmentPath --value "$agent.service" 2>/dev/null | grep . || true
-    elif [ "$(systemctl show --property MainPID --value "$agent.service")" = 0 ]; then
-      # Our unit is stopped, so an agent was started by hand. Listed again: a unit that crashed just now is no finding.
-      processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
-      running_agents "$agent"
-    fi
-  done
-  is_ours || printf '%s\n' "$agent_paths" | while IFS= read -r path; do
-    [ ! -e "$path" ] || printf '%s\n' "$path"
-  done
+  [ -n "$(former_agent)" ] || foreign_agent nomad "$nomad_paths" || return 1
+  [ "$existing_consul" = yes ] || foreign_agent consul "$consul_paths"
 }
 `;
 
-/** Ends the script on a foreign node. Needs `fail`. */
+/** Ends the script on a foreign node, and sets `$former`. Needs `fail`. */
 export const REFUSE_FOREIGN_NODE = String.raw`${FOREIGN_AGENTS}
 found=$(foreign_agents) || fail "ps could not list the processes, so an existing cluster cannot be ruled out; nothing was changed. Fix: apt-get install -y procps"
 found=$(printf '%s' "$found" | awk '!seen[$0]++ { printf "%s%s", (NR > 1 ? ", " : ""), $0 }')
 [ -z "$found" ] || fail "has Nomad or Consul that the platform did not install: $found. A deploy would replace its binaries, units, keyring and CA, so nothing was changed. Fix: ${FOREIGN_AGENT_FIX}."
+[ "$existing_consul" = no ] || ! grep -qsF -- "$own_argument" "$consul_unit" ||
+  fail "is listed as having its own Consul agent, but runs the platform's, which would lose its tokens. Fix: remove the node from consul.existingAgents and consul.servers"
+former=$(former_agent)
 `;

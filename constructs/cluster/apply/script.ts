@@ -1,22 +1,26 @@
 /** The script that brings one node to its bundle. It runs on the node, as root, with /bin/sh. */
+import { posix } from "node:path";
 import { quoted } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
+import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "../adopt/survey";
+import { TAKEOVER } from "../adopt/takeover";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
-import { volumeFolder } from "../nomad-agent";
+import { dockerSettings, volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
 import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, STAGING } from "../paths";
 import { CONSUL_USER } from "../units";
+import { CONSUL_AGENT } from "./consul";
 import { BUNDLE_FILES } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { MAIN } from "./main";
 import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
 import { QUORUM } from "./quorum";
 
-export type ApplyMode = "start" | "turn";
+export type ApplyMode = "prepare" | "start" | "turn";
 
 export interface ApplyTimings {
   /** For how long the other servers may be unhealthy before a restart is refused. @default 3 min: a server that has just joined becomes a voter after about one (measured) */
@@ -70,6 +74,7 @@ export function applySettings(
 ): string {
   const nomad = nomadPaths(env);
   const consul = consulPaths(env);
+  const { credentials } = env.images.registry;
   const settings: Readonly<Record<string, string>> = {
     node: node.name,
     address: node.address,
@@ -77,7 +82,19 @@ export function applySettings(
     staging: `${root ? `${root}/` : ""}${STAGING}`,
     programs: root + PROGRAMS,
     cache: root + PROGRAM_CACHE,
-    ...ownershipSettings(env, root),
+    ...ownershipSettings(env, root, node.name),
+    ...adoptionSettings(env, node.name, root),
+    ...(env.nomad.adopt && {
+      nomad_config: root + nomad.config,
+      stray_config:
+        credentials.delivery === "node-file" && posix.dirname(credentials.path) === env.nomad.configDir
+          ? root + credentials.path
+          : "",
+      drop_ins: `${root}${nomad.unit}.d`,
+      docker_settings: Object.entries(dockerSettings(env))
+        .map(([key, block]) => `${key} ${JSON.stringify([block])}`)
+        .join("\n"),
+    }),
     ca_file: root + nomad.ca,
     nomad_data: root + env.nomad.dataDir,
     nomad_version: env.versions.nomad.version,
@@ -145,6 +162,16 @@ trap 'exit 1' HUP INT TERM
 `;
 
 /** The same on every node. */
-export const APPLY_BODY = [AS_ROOT, WORKSPACE, REFUSE_FOREIGN_NODE, INSTALL_PROGRAMS, BUNDLE_FILES, QUORUM, MAIN].join(
-  "",
-);
+export const APPLY_BODY = [
+  AS_ROOT,
+  WORKSPACE,
+  REFUSE_FOREIGN_NODE,
+  INSTALL_PROGRAMS,
+  BUNDLE_FILES,
+  QUORUM,
+  CONSUL_AGENT,
+  SURVEY,
+  REFUSE_UNADOPTABLE,
+  TAKEOVER,
+  MAIN,
+].join("");

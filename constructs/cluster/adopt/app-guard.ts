@@ -1,0 +1,34 @@
+/** Fails every plan of foundation while the app also runs as foreign jobs in an adopted cluster. */
+import { DataNomadAllocations } from "@cdktf/provider-nomad/lib/data-nomad-allocations";
+import type { ITerraformDependable } from "cdktf";
+import { Construct } from "constructs";
+import { APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-jobs";
+
+export interface ForeignAppGuardProps {
+  /** The platform's namespace, whose jobs have the same IDs. */
+  readonly namespace: string;
+  /** Nomad's ACL bootstrap. */
+  readonly dependsOn: ITerraformDependable[];
+}
+
+export class ForeignAppGuard extends Construct {
+  constructor(scope: Construct, id: string, { namespace, dependsOn }: ForeignAppGuardProps) {
+    super(scope, id);
+    const found = new DataNomadAllocations(this, "allocations", {
+      namespace: "*",
+      filter: [
+        `Namespace != "${namespace}"`,
+        `JobID matches "${APP_JOB_ID}"`,
+        '(ClientStatus == "running" or ClientStatus == "pending" or ClientStatus == "unknown")',
+      ].join(" and "),
+      dependsOn,
+    });
+    const jobs = 'join(", ", distinct([for a in self.allocations : format("%s/%s", a.namespace, a.job_id)]))';
+    found.addOverride("lifecycle.postcondition", [
+      {
+        condition: "${length(self.allocations) == 0}",
+        error_message: `The app already runs as Nomad jobs: \${${jobs}}. ${APP_JOBS_RISK}. Fix: ${APP_JOBS_FIX}.`,
+      },
+    ]);
+  }
+}

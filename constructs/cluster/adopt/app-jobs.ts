@@ -1,0 +1,14 @@
+/** Recognizes the app among Nomad jobs that the platform did not register. Their worker takes no lease, so ours must not run beside it. */
+
+/** Job IDs in the app's own job files, and the runs of its batch jobs. Valid in JavaScript, Go and `grep -E`. */
+export const APP_JOB_ID =
+  "^gvfx-(api|frontend|rl-service|convex|postgres|objectstore|worker|worker-egress-check|binance-worker|binance-backfill|bingx-full-backfill)(/|$)";
+
+/** What a renamed job still contains: one of the app's images, or the worker's entry point. */
+export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
+
+export const APP_JOBS_RISK = "The platform's worker would trade beside theirs";
+
+export const APP_JOBS_FIX =
+  "Stop each of them (nomad job stop -namespace=NAMESPACE JOB), or deploy to other machines. " +
+  "The platform does not migrate from these jobs or their data; see docs/adopt.md";

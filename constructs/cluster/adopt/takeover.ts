@@ -1,0 +1,125 @@
+/** Shell: keeps what adoption replaces, carries the former configuration over, and switches agents. */
+import { KILL_AGENT, ROLLBACK } from "./rollback";
+
+const KEEP = String.raw`
+assign() { printf "%s='%s'\n" "$1" "$(printf '%s' "$2" | sed "s/'/'\\\\''/g")"; }
+
+keep_file() { # PATH
+  [ -e "$1" ] || [ -L "$1" ] || return 0
+  mkdir -p "$(dirname "$kept/files$1")"
+  rm -rf "$kept/files$1"
+  cp -a "$1" "$kept/files$1"
+}
+
+keep_cluster() {
+  api '/v1/operator/snapshot?stale' --max-time 600 --output "$kept/raft.snap.new" && gzip -t <"$kept/raft.snap.new" ||
+    fail "could not save a Raft snapshot, so Nomad was not changed. Fix: check nomad operator snapshot save, and the free space in $kept"
+  mv -f "$kept/raft.snap.new" "$kept/raft.snap"
+  # Once only: a later run would save what adoption has set.
+  [ ! -e "$kept/scheduler.json" ] || return 0
+  autopilot=$(api /v1/operator/autopilot/configuration) && scheduler=$(api '/v1/operator/scheduler/configuration?pretty') ||
+    fail "could not read the cluster's autopilot and scheduler configuration, so Nomad was not changed. Fix: check that it has a leader"
+  printf '%s\n' "$autopilot" >"$kept/autopilot.json"
+  printf '{%s}\n' "$(printf '%s\n' "$scheduler" | flatten SchedulerConfig)" >"$kept/scheduler.json"
+}
+
+keep() {
+  read_agent || fail "the former Nomad agent does not answer, so it was not changed. Fix: journalctl -u $(former_unit) -n 50"
+  # What an earlier adoption kept stays available.
+  [ ! -e "$kept/restored" ] || mv "$kept" "$kept.$(date +%Y%m%d%H%M%S)"
+  mkdir -p "$kept"
+  keep_cluster
+  unit=$(former_unit)
+  if [ ! -e "$kept/replaced" ]; then
+    [ ! -e "$programs/nomad" ] || cp -a "$programs/nomad" "$kept/program"
+    keep_file "$adopted_config"
+  fi
+  {
+    files_of nomad | while read -r _ _ _ _ _ path; do printf '%s\n' "$path"; done
+    printf '%s\n' "$drop_ins"
+  } >"$work/replaced"
+  { cat "$work/replaced" && config_files && systemctl show --property FragmentPath --value "$unit"; } |
+    while IFS= read -r path; do keep_file "$path"; done
+  printf '%s\n' "$adopted_config" | cat "$work/replaced" - >"$kept/replaced"
+  {
+    printf '%s\n' '#!/bin/sh' '# Gives this node back to its former Nomad agent. Run it on all three servers at once: docs/adopt.md.' 'set -eu'
+    for name in node root kept state nomad_data unit api_url stray_config; do eval "assign $name \"\$$name\""; done
+    assign program "$programs/nomad"
+    assign version "$(former_version)"
+    assign arguments "$(ps -ww -o args= -p "$former" | cut -d ' ' -f 2-)"
+    assign enabled "$(systemctl is-enabled "$unit" || true)"
+    assign data_owner "$(stat -c %U:%G "$nomad_data/server")"
+    cat <<'END_OF_ROLLBACK'${ROLLBACK}END_OF_ROLLBACK
+  } >"$kept/rollback.new"
+  chmod 0700 "$kept/rollback.new"
+  mv -f "$kept/rollback.new" "$kept/rollback"
+  carry_over
+  sync
+  touch "$kept/ready"
+  say "kept a Raft snapshot and the former files in $kept"
+}
+`;
+
+/**
+ * The new agent reads copies of the former files first, and the platform's after them. Nomad merges them, with two
+ * exceptions that are handled here: a later file cannot turn a switch off, and a plugin's block replaces the earlier one whole.
+ */
+const CARRY_OVER = String.raw`
+carry_over() {
+  rm -rf "$adopted_config"
+  (umask 022 && mkdir -p "$(dirname "$adopted_config")")
+  mkdir "$adopted_config"
+  order=100
+  config_files | while IFS= read -r file; do
+    order=$((order + 1))
+    copy=$adopted_config/$order-$(basename "$file")
+    case $copy in *.hcl | *.json) ;; *) copy=$copy.hcl ;; esac
+    sed -E 's/(leave_on_(interrupt|terminate)"?[[:space:]]*[=:][[:space:]]*"?)true/\1false/g' "$file" >"$copy"
+  done
+  # Without a plugin block, the client options in the platform's file apply.
+  index=$(printf '%s\n' "$self" | sed -n 's/^config\.Plugins\.\([0-9]*\)\.Name=docker$/\1/p')
+  docker=$(printf '%s\n' "$self_json" | flatten "config.Plugins.$index.Config")
+  [ -n "$docker" ] && [ "$runs_jobs" = yes ] || return 0
+  {
+    printf '{ "plugin": [{ "docker": [{ "config": [{\n'
+    printf '%s\n' "$docker_settings" | while read -r key value; do
+      printf '%s\n' "$self" | grep -q "^config\.Plugins\.$index\.Config\.$key[.=]" || printf '"%s": %s,\n' "$key" "$value"
+    done
+    printf '%s\n}] }] }] }\n' "$docker"
+  } >"$adopted_config/999-docker.json"
+}
+
+check_merged_config() {
+  cp "$(staged "$nomad_config")" "$work/agent.json"
+  checker=$programs/nomad
+  [ ! -f "$work/nomad" ] || checker=$work/nomad
+  verdict=$("$checker" config validate "$adopted_config" "$work/agent.json" 2>&1) ||
+    fail "Nomad $nomad_version rejects the former configuration, so the agent was not changed: $verdict. Fix: correct the original file, restart the agent and deploy again"
+}
+`;
+
+const SWITCH = String.raw`
+# The autopilot block of a configuration is read only when a cluster is formed.
+set_min_quorum() {
+  api /v1/operator/autopilot/configuration --output /dev/null --request PUT \
+    --data-binary "$(sed "s/\"MinQuorum\":[0-9]*/\"MinQuorum\":$servers/" "$kept/autopilot.json")" ||
+    fail "could not set autopilot's min_quorum; the former agent still runs. Fix: check that the cluster has a leader, and deploy again"
+}
+
+# Until its turn, a switched server waits an hour for silent clients. Their allocations then outlast the switch, and an interruption of it.
+tolerate_silent_clients() {
+  sed -i -E 's/("(heartbeat_grace|failover_heartbeat_ttl)": )"[^"]*"/\1"1h"/' "$(staged "$nomad_config")"
+}
+
+begin_switch() {
+  # From here to the start of the new agent, a dropped SSH session must not end the script.
+  trap '' HUP INT PIPE
+  touch "$kept/switching"
+  unit=$(former_unit)
+  [ "$unit" = nomad.service ] || systemctl disable --quiet "$unit"
+  rm -rf "$drop_ins"
+}
+`;
+
+/** Needs SURVEY, BUNDLE_FILES and the settings of `applySettings`. */
+export const TAKEOVER = [KILL_AGENT, KEEP, CARRY_OVER, SWITCH].join("");

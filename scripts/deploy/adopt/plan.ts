@@ -1,0 +1,156 @@
+/** What adopting the existing Nomad cluster would do. Runs foundation's own survey over SSH, and changes nothing. */
+import { adoptionSettings, SURVEY } from "../../../constructs/cluster/adopt/survey";
+import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
+import { formatSettings } from "../../../constructs/cluster/apply/script";
+import type { Environment } from "../../../environments/schema";
+import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
+
+export interface AdoptionProblem {
+  readonly node: string;
+  readonly detail: string;
+  readonly fix: string;
+}
+
+/** A server that still runs its former agent. */
+export interface FormerAgent {
+  readonly node: string;
+  /** Its present name in Nomad. */
+  readonly name: string;
+  readonly version: string;
+  readonly unit: string;
+  readonly files: readonly string[];
+}
+
+export interface AdoptionPlan {
+  readonly env: Environment;
+  /** Some servers have switched already, so the former cluster can no longer be inspected. */
+  readonly resumed: boolean;
+  readonly agents: readonly FormerAgent[];
+  /** `id` is `namespace/job`; `nodes` run its allocations. */
+  readonly jobs: readonly { readonly id: string; readonly nodes: readonly string[] }[];
+  /** Clients other than the three nodes. */
+  readonly clients: readonly { readonly name: string; readonly address: string; readonly status: string }[];
+  readonly notes: readonly string[];
+  /** Foundation refuses while there is one. */
+  readonly problems: readonly AdoptionProblem[];
+}
+
+/**
+ * @param machine SSH target of an app node or the witness
+ * @returns undefined when there is nothing to adopt
+ * @throws SshFailure
+ */
+export async function planAdoption(
+  env: Environment,
+  machine: (name: string) => SshTarget,
+  options: Pick<ScriptRun, "signal" | "variables"> = {},
+): Promise<AdoptionPlan | undefined> {
+  if (!env.nomad.adopt) return undefined;
+  const surveys = await Promise.all(
+    [...env.nodes, env.witness].map(
+      async ({ name }) => [name, await runScript(machine(name), surveyScript(env, name), options)] as const,
+    ),
+  );
+  return parseSurveys(env, Object.fromEntries(surveys));
+}
+
+/** @param root prefix of every path, for tests */
+export function surveyScript(env: Environment, name: string, root: string = ""): string {
+  return [
+    "set -eu",
+    "export LC_ALL=C",
+    ...formatSettings({ ...ownershipSettings(env, root, name), ...adoptionSettings(env, name, root) }),
+    FOREIGN_AGENTS,
+    SURVEY,
+    "former=$(former_agent)",
+    'if [ "$(id -u)" -ne 0 ]; then problem "$(id -un) may not use sudo without a password" "Allow it in /etc/sudoers.d"',
+    'elif [ -n "$former" ]; then survey; fi',
+    "",
+  ].join("\n");
+}
+
+/** @param surveys output lines of `surveyScript`, by node */
+export function parseSurveys(
+  env: Environment,
+  surveys: Readonly<Record<string, readonly string[]>>,
+): AdoptionPlan | undefined {
+  const lines = Object.entries(surveys).flatMap(([node, output]) =>
+    output.map((line) => {
+      const [kind, ...fields] = line.split("\t");
+      return { node, kind, fields };
+    }),
+  );
+  const linesOf = (kind: string): typeof lines => lines.filter((line) => line.kind === kind);
+  // Every server reports the whole cluster.
+  const distinct = (kind: string): typeof lines =>
+    linesOf(kind).filter((line, i, all) => all.findIndex(({ fields }) => `${fields}` === `${line.fields}`) === i);
+  if (!["agent", "resume", "problem"].some((kind) => linesOf(kind).length > 0)) return undefined;
+
+  return {
+    env,
+    resumed: linesOf("resume").length > 0,
+    agents: linesOf("agent").map(({ node, fields: [version, unit, name] }) => ({
+      node,
+      name,
+      version,
+      unit,
+      files: linesOf("file").flatMap((line) => (line.node === node ? line.fields : [])),
+    })),
+    jobs: distinct("job").map(({ fields: [id] }) => ({
+      id,
+      nodes: distinct("allocation").flatMap(({ fields: [job, node] }) => (job === id ? [node] : [])),
+    })),
+    clients: distinct("client").map(({ fields: [name, address, status] }) => ({ name, address, status })),
+    notes: distinct("note").map(({ fields: [text] }) => text),
+    problems: distinct("problem").map(({ node, fields: [detail, fix] }) => ({ node, detail, fix })),
+  };
+}
+
+const section = (title: string, items: readonly string[]): string[] => [
+  title,
+  ...(items.length > 0 ? items : ["none"]).map((item) => `  ${item}`),
+];
+
+function formatAgent({ node, name, version, unit, files }: FormerAgent, { versions }: Environment): string {
+  const next = versions.nomad.version;
+  return [
+    `${node}: ${unit} is replaced`,
+    version === next ? `Nomad stays at ${version}` : `Nomad ${version} is upgraded to ${next}, which a rollback keeps`,
+    ...(name === node ? [] : [`the agent is renamed from ${name}`]),
+    ...(files.length > 0 ? [`settings are carried over from ${files.join(", ")}`] : []),
+  ].join("; ");
+}
+
+/** The plan as it is shown before the confirmation, without its problems. */
+export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes }: AdoptionPlan): string[] {
+  if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
+  return [
+    "The existing Nomad cluster will be adopted (docs/adopt.md).",
+    ...section("Changes:", [
+      "First, each node saves a Raft snapshot, every replaced file and a rollback script in /var/lib/gvfx-adoption.",
+      ...agents.map((agent) => formatAgent(agent, env)),
+      "TLS, ACLs and gossip encryption are turned on. The API listens only on the tailnet address and loopback.",
+      "Everything that calls the API then needs https, the CA and a token.",
+      "The scheduler spreads allocations, oversubscribes memory and does not preempt, for all jobs.",
+      `A client counts as lost ${env.nomad.heartbeatGrace} after a missed heartbeat.`,
+    ]),
+    ...section(
+      "Foreign jobs, which keep running:",
+      jobs.map(({ id, nodes }) => (nodes.length > 0 ? `${id} on ${nodes.join(", ")}` : `${id} (nothing runs now)`)),
+    ),
+    ...section(
+      "Other clients, which keep their configuration:",
+      clients.map(({ name, address, status }) => `${name} (${address}, ${status})`),
+    ),
+    ...(env.nomad.adopt?.clients.length
+      ? [
+          "  For them the servers accept RPC without TLS: any device that can reach port 4647 can act as a server,",
+          "  bypass the ACLs and read every secret. Only the tailnet policy prevents that.",
+        ]
+      : []),
+    ...(notes.length > 0 ? section("Check before you confirm:", notes) : []),
+    ...section("Downtime:", [
+      "Running allocations: none. Nomad's API and scheduling: about a minute, while all three servers restart at once.",
+    ]),
+  ];
+}

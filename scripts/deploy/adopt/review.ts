@@ -1,0 +1,32 @@
+/** The adoption plan that `gvfx deploy` shows before it asks for confirmation. */
+import { clusterNodes } from "../../../constructs/cluster/node";
+import { UserError } from "../../command/errors";
+import type { Connection } from "../../systems/connection";
+import type { SshTarget } from "../../systems/ssh";
+import { formatAdoptionPlan, planAdoption } from "./plan";
+
+/**
+ * @returns undefined when there is nothing to adopt
+ * @throws UserError when the cluster cannot be adopted
+ */
+export async function reviewAdoption(connection: Connection, signal?: AbortSignal): Promise<string | undefined> {
+  const { env } = connection;
+  if (!env.nomad.adopt) return undefined;
+  const nodes = clusterNodes(env);
+  const machine = (name: string): SshTarget => ({
+    name,
+    ...nodes.find((node) => node.name === name)!.ssh,
+    identityFile: connection.identityFile(),
+  });
+  const plan = await planAdoption(env, machine, { signal });
+  if (!plan) return undefined;
+  if (plan.problems.length === 0) return formatAdoptionPlan(plan).join("\n");
+  const problems = plan.problems.map(({ node, detail, fix }) => `${node}: ${detail}.\n  Fix: ${fix}.`);
+  throw new UserError(
+    ["The existing Nomad cluster cannot be adopted, so nothing was changed.", ...problems].join("\n"),
+    {
+      problems,
+      unchanged: true,
+    },
+  );
+}
