@@ -28,13 +28,35 @@ function sinceBoot(path = UPTIME) {
   };
 }
 
+/** Less is rounding, or the wall clock's slewing. */
+const LEAST_GAP_MS = 50;
+
+/**
+ * For macOS, which has no /proc: monotonic time plus every leap forward of the wall clock. A suspend is such a leap.
+ * So is a clock that is set forward, which only ends the lease early. One that is set back changes nothing.
+ * @param { { monotonic?: () => number, wall?: () => number }} [sources] @returns {() => number} milliseconds
+ */
+export function wallClockGaps({ monotonic = () => performance.now(), wall = () => Date.now() } = {}) {
+  let before = monotonic();
+  let lastWall = wall();
+  let gaps = 0;
+  return () => {
+    // The monotonic readings enclose both of the wall clock, so a pause between two readings is no gap.
+    const [start, wallNow, end] = [monotonic(), wall(), monotonic()];
+    const gap = wallNow - lastWall - (end - before);
+    if (gap > LEAST_GAP_MS) gaps += gap;
+    [before, lastWall] = [start, wallNow];
+    return end + gaps;
+  };
+}
+
 /**
  * Combines two clocks: the monotonic clock is finer, the time since boot counts
  * suspends. Never goes back.
  * @param { { monotonic?: () => number, boot?: () => number | undefined }} [sources] milliseconds each
  * @returns {() => number} milliseconds since the start
  */
-export function suspendAwareClock({ monotonic = () => performance.now(), boot = sinceBoot() } = {}) {
+export function suspendAwareClock({ monotonic = () => performance.now(), boot = process.platform === "linux" ? sinceBoot() : wallClockGaps() } = {}) {
   // In this order, here and below: a pause between the two readings must not count as a suspend.
   const bootStart = boot();
   const start = monotonic();

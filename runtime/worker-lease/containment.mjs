@@ -12,16 +12,17 @@
  * @property {() => string | undefined} problem why it cannot work here, and how to fix it
  * @property {(command: readonly string[], env: Readonly<Record<string, string | undefined>>, options?: { readonly channel?: boolean }) => Started} start throws when the command cannot be started, or there is a problem
  * @property {(name: NodeJS.Signals) => void} signal to the command itself; nothing when it has ended
- * @property {() => Promise<void>} killAll ends once /proc shows that nothing that was started is alive; zombies are dead
+ * @property {() => Promise<void>} killAll ends once the system shows that nothing that was started is alive; zombies are dead
  */
 import { containerContainment } from "./containment-container.mjs";
+import { groupContainment } from "./containment-group.mjs";
 import { hostContainment } from "./containment-host.mjs";
 
 /**
- * @param {"container" | "host"} kind "container": the PID namespace is ours alone; "host": each start gets one of its own
+ * @param {"container" | "host" | "process-group"} kind "container": the PID namespace is ours alone; "host": each start gets one of its own; "process-group": for macOS, which has none
  * @param { { log: import("./log.mjs").Log }} to
  * @returns {Containment}
  */
 export function containment(kind, { log }) {
-  return kind === "container" ? containerContainment(log) : hostContainment(log);
+  return { container: containerContainment, host: hostContainment, "process-group": groupContainment }[kind](log);
 }

@@ -37,7 +37,7 @@ const CHECKS = {
   address: { what: "the address to listen on", why: "/healthz, /state and /metrics are served there", example: "0.0.0.0", ok: text, optional: true },
   port: { what: "a port, 0 to 65535", why: "/healthz, /state and /metrics are served there", example: 9464, ok: (value) => Number.isInteger(value) && value >= 0 && value <= 65_535 },
   childMetricsUrl: { what: "an http or https URL", why: "the worker's own metrics are read there", example: "http://127.0.0.1:9465/metrics", ok: url, optional: true },
-  containment: { what: '"container" or "host"', why: "it decides how everything that the worker started is found and killed", example: "container", ok: (value) => value === "container" || value === "host" },
+  containment: { what: '"container", "host" or "process-group"', why: "it decides how everything that the worker started is found and killed", example: "container", ok: (value) => ["container", "host", "process-group"].includes(value) },
   fence: { what: '"kernel-timer" or "none"', why: "it decides whether the kernel ends a worker on Bun at its deadline, should this program sleep through it", example: "kernel-timer", ok: (value) => value === "kernel-timer" || value === "none" },
   "egress.addresses": {
     what: "an array of IP addresses",

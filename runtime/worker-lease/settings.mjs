@@ -14,7 +14,7 @@ import { checked } from "./settings-checks.mjs";
  * @property {string} [address] that /healthz, /state and /metrics listen on; default 0.0.0.0
  * @property {number} port of /healthz, /state and /metrics; 0: any free one, which the log names
  * @property {string} [childMetricsUrl] the worker's own metrics, appended to ours
- * @property {"container" | "host"} containment how everything that the worker starts is found and killed
+ * @property {"container" | "host" | "process-group"} containment how everything that the worker starts is found and killed
  * @property {"kernel-timer" | "none"} fence whether the kernel ends the worker at its deadline when this program does not, since it sleeps; the worker must run on Bun
  * @property { { addresses: string[], askedAt: string[] }} [egress] addresses by which the exchange knows the API key, and URLs that answer with one's own; default: any will do
  * @property {Timing} timing

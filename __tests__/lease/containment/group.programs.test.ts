@@ -1,0 +1,57 @@
+/** Containment by process group, which is macOS's and runs on Linux too. */
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** Prints its own PID, a child's, and that of a child in a session of its own. */
+const WORKER = `const { spawn } = require("node:child_process");
+const start = (detached) => spawn("sleep", ["60"], { detached, stdio: "ignore" }).pid;
+process.on("SIGTERM", () => process.exit(7));
+console.log(process.pid, start(false), start(true));`;
+/** Stands for the lease program: a line on its input says what to do. */
+const HOLDER = `import { containment } from ${JSON.stringify(resolve("runtime/worker-lease/containment.mjs"))};
+const group = containment("process-group", { log() {} });
+if (group.problem()) throw new Error(group.problem());
+const { exited } = group.start([process.execPath, "-e", ${JSON.stringify(WORKER)}], process.env);
+process.stdin.once("data", async (line) => {
+  if (String(line) === "stop") { group.signal("SIGTERM"); await exited; }
+  await group.killAll();
+  process.exit((await exited).code);
+});`;
+
+const isAlive = (pid: number): boolean =>
+  /^[^Z]/.test(String(spawnSync("ps", ["-o", "stat=", "-p", `${pid}`]).stdout).trim());
+
+let holder: ChildProcess;
+let pids: number[];
+beforeEach(async () => {
+  holder = spawn(process.execPath, ["--input-type=module", "-e", HOLDER], {
+    stdio: ["pipe", "pipe", "inherit"],
+    env: { PATH: process.env.PATH },
+  });
+  const [line] = (await once(createInterface({ input: holder.stdout! }), "line")) as [string];
+  pids = line.split(" ").map(Number);
+  expect(pids.map(isAlive)).toEqual([true, true, true]);
+});
+afterEach(() => {
+  holder.kill("SIGKILL");
+  for (const pid of pids.filter(isAlive)) process.kill(pid, "SIGKILL");
+});
+
+test.each([
+  ["stop", 7],
+  ["kill", 137],
+])("after a %s nothing is alive, not even what left the group", async (order, code) => {
+  holder.stdin!.write(order);
+  expect(await once(holder, "exit")).toEqual([code, null]);
+  expect(pids.filter(isAlive)).toEqual([]);
+});
+
+test("the group dies with the lease program", async () => {
+  holder.kill("SIGKILL");
+  const group = pids.slice(0, 2);
+  for (let left = 100; left > 0 && group.some(isAlive); left--) await sleep(50);
+  expect(group.filter(isAlive)).toEqual([]);
+});
