@@ -40,8 +40,9 @@ case "$1" in
     if [ "$2" = worker ] && [ -n "${WORKER_LEASE_SETTINGS:-}" ]; then command=(bun "${WORKER_LEASE_PROGRAM:-$LEASE_PROGRAM}" "$WORKER_LEASE_SETTINGS" -- "${command[@]}"); fi
     # A shell in the background ignores SIGINT and its children inherit that: Convex would never stop.
     # No input and no open output of ours: an SSH session that starts this must be able to end.
-    if [ "$signal" = INT ]; then setsid nohup env --default-signal=INT "${command[@]}" >"$ROOT_DIR/$name.log" 2>&1 </dev/null &
-    else setsid nohup "${command[@]}" >"$ROOT_DIR/$name.log" 2>&1 </dev/null & fi
+    # By their paths: with LEGACY_SYSTEM=macos, GNU's tools are not on the PATH.
+    if [ "$signal" = INT ]; then /usr/bin/setsid nohup /usr/bin/env --default-signal=INT "${command[@]}" >"$ROOT_DIR/$name.log" 2>&1 </dev/null &
+    else /usr/bin/setsid nohup "${command[@]}" >"$ROOT_DIR/$name.log" 2>&1 </dev/null & fi
     echo $! >"$pid_file"
     echo "$2 started (PID $(cat "$pid_file"))"
     ;;

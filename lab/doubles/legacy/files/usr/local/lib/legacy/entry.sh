@@ -10,7 +10,7 @@ KEPT=/var/lib/legacy/running
 PROCESSES="convex api worker rl-service frontend"
 
 say() { echo "legacy host double: $*"; }
-as_user() { runuser -l "$USER_NAME" -c "cd $CHECKOUT && $*"; }
+as_user() { runuser -l -s /bin/bash "$USER_NAME" -c "cd $CHECKOUT && $*"; }
 declare -A PID_FILES=([convex]=convex [api]=backend-api [worker]=backend-jobs [rl-service]=rl-service [frontend]=frontend)
 # The builtins only, since it is asked five times a second.
 pid_of() { local pid=; if read -r pid <"$CHECKOUT/.pids/${PID_FILES[$1]}.pid" && kill -0 "$pid"; then PID=$pid; else return 1; fi 2>/dev/null; }
@@ -26,6 +26,12 @@ mkdir -p /run/sshd /var/lib/legacy /home/$USER_NAME/.ssh
 chown -R $USER_NAME:$USER_NAME /home/$USER_NAME/.ssh
 chmod 700 /home/$USER_NAME/.ssh
 if [ -e /home/$USER_NAME/.ssh/authorized_keys ]; then chmod 600 /home/$USER_NAME/.ssh/authorized_keys; fi
+
+case "${LEGACY_SYSTEM:-linux}" in
+  linux) ;;
+  macos) /usr/local/lib/legacy/become-macos.sh "$USER_NAME" ;;
+  *) say "LEGACY_SYSTEM is $LEGACY_SYSTEM: it must be linux or macos" >&2; exit 2 ;;
+esac
 
 bun /usr/local/lib/legacy/write-environment.js "$CHECKOUT"
 chown $USER_NAME:$USER_NAME "$CHECKOUT"/backend/.env "$CHECKOUT"/frontend/.env.local "$CHECKOUT"/convex/.env
