@@ -15,3 +15,16 @@ jobs:
       - uses: ./.github/actions/test-programs
       # As root: the containment tests create PID namespaces.
       - run: sudo env "PATH=$PATH" GVFX_REQUIRE_LAB=1 bash .ci/run
+  # The operator's laptop: no /proc, BSD tools, bash 3.2.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      # It runs npm ci.
+      - uses: ./.github/actions/set-up
+        with: { terraform: "false" }
+      - run: npm start
+      - run: npm test
+      - run: npm run test:programs -- legacy-systems data-move/host containment/group

@@ -148,7 +148,7 @@ test("to legacy nothing is to be stated: Nomad's worker is always under the leas
 
 test("the lab's commands look into its own machine", () => {
   expect(leaseCommands(loadEnvironment("lab")).seeLegacy).toMatch(
-    /^npm run gvfx -- lab exec legacy -- sh -c 'pgrep -aF \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid 2>\/dev\/null; /,
+    /^npm run gvfx -- lab exec legacy -- sh -c 'ps -ww -o pid,args -p "\$\(cat \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid\)" 2>\/dev\/null; /,
   );
 });
 

@@ -8,7 +8,7 @@ const AFTER_GRACE = Duration.seconds(7);
 
 export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "dataMove" | "lease" | "lab">): Finding[] {
   const findings: Finding[] = [];
-  if (dataMove.app.from === "folder" && !lab)
+  if (dataMove.app?.from === "folder" && !lab)
     findings.push({
       path: "dataMove.app.from",
       message:

@@ -5,6 +5,8 @@ import type { Environment } from "../../environments/schema";
 import { gvfxFor } from "../command/invocation";
 import type { Connection } from "../systems/connection";
 import { commandHints } from "../systems/connect";
+import { findProcessCommand } from "../systems/legacy/processes";
+import { PROGRAMS } from "../systems/legacy/types";
 import type { Commands } from "./assess";
 import { LeaseConsul } from "./consul";
 import { LEGACY_STOPPED } from "./legacy-proof";
@@ -80,6 +82,8 @@ export function leaseCommands(env: Environment): Commands {
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
     ),
-    seeLegacy: help.onLegacy(`pgrep -aF ${checkout}/${pidFiles.worker} 2>/dev/null; pgrep -af "[j]obs/worker.ts"`),
+    seeLegacy: help.onLegacy(
+      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${findProcessCommand(PROGRAMS.worker)}`,
+    ),
   };
 }

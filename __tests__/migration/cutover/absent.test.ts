@@ -58,7 +58,7 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /nobody took the lease/],
   ["one-writer", "a worker", (w) => (w.planted.writers = { seen: [] }), /no worker runs/],
   ["one-writer", "a lease holder", (w) => (w.lease.holder = async () => undefined), /held by nobody/],
-  ["one-writer", "a process list", (w) => (w.workers = silentMachines), /none of its processes/],
+  ["one-writer", "a process list", (w) => (w.workers = silentMachines), /no processes/],
   ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
   ["switch-traffic", "the switch", (w) => (w.setSwitch = doNothing), /not answered by nomad/],
   ["open-sections", "checks", (w) => (w.planted.sections = NO_CHECKS), /nothing was checked/],
@@ -98,7 +98,7 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ["traffic-back", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
   ["data-back", "a move", (w) => (w.dataBack = noMove), /no data move/],
   ["legacy-serves", "a worker", (w) => w.running.delete("worker"), /no worker runs/],
-  ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /none of its processes/],
+  ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /no processes/],
 ];
 
 test("every step has a case", () => {

@@ -25,10 +25,12 @@ class Host {
     }
     return Promise.resolve([
       "free 1000000",
+      "process 1 0",
       "process 12 1",
       ...(this.worker
         ? [
-            `running worker 12 ${b64(this.worker)} ${b64(this.workerUrl)}`,
+            `running worker 12 ${b64(this.worker)}`,
+            ...(this.workerUrl ? [`variable worker CONVEX_URL ${b64(this.workerUrl)}`] : []),
             `match worker 12 ${b64(this.worker)} ${b64("/home/trader/app")}`,
           ]
         : []),

@@ -12,11 +12,11 @@ test("every machine is looked at, and one that cannot be is named beside what th
         name: "server-1",
         run: (script) => {
           scripts.push(script);
-          return Promise.resolve(["parent 1 0", "parent 12 1", "worker 12 1 8a3f0000-1111 2"]);
+          return Promise.resolve(["process 1 0", "process 12 1", "worker 12 8a3f0000-1111 2"]);
         },
       },
       { name: "server-2", run: () => Promise.reject(new Error("nobody there")) },
-      well("legacy", ["parent 1 0"]),
+      well("legacy", ["process 1 0"]),
     ],
     exchange: ["open-api.bingx.com"],
   });
@@ -29,7 +29,7 @@ test("every machine is looked at, and one that cannot be is named beside what th
 
 test("planted: a machine that shows no process shows nothing, which is not the same as no worker", async () => {
   expect((await findWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
-    expect.stringMatching(/^legacy \(.*\/proc/),
+    expect.stringMatching(/^legacy \(.*no processes/),
   ]);
 });
 

@@ -6,6 +6,7 @@ import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/worl
 import { NODE } from "../../systems/nomad-doubles";
 
 const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));
+const WORKER = { side: "legacy", where: "legacy, process 12", exchangeSockets: 1 } as const;
 let answers: Record<string, unknown>;
 let server: Server;
 let url: string;
@@ -30,14 +31,17 @@ afterEach(() => {
   server.close();
 });
 
-const checks = async (egress?: PreflightOptions["egress"]) =>
+const checks = async (egress?: PreflightOptions["egress"], planted: Partial<PreflightOptions> = {}) =>
   Object.fromEntries(
     (
       await preflightChecks({
         nomad: new NomadApi({ addresses: [url], namespace: "gvfx", token: "t" }),
         servers: 3,
         appNodes: ["server-1", "server-2"],
-        legacy: { worker: () => legacy() },
+        legacy: { worker: () => legacy(), checkReadiness: async () => [] },
+        workers: async () => ({ seen: [WORKER], hidden: [] }),
+        unwritableKeys: async () => [],
+        ...planted,
         ...(egress ? { egress } : {}),
         seeLegacy: "ssh legacy",
       })
@@ -57,14 +61,34 @@ test("a quorum, both nodes and a legacy host that answers", async () => {
     "nomad-quorum": expect.stringMatching(/^pass: 3 .*100\.64\.0\.21:4647/),
     "nomad-nodes": "pass: server-1, server-2",
     legacy: "pass: process 12 (bun run src/jobs/worker.ts)",
+    "legacy-commands": expect.stringMatching(/^pass/),
+    "worker-inspection": "pass: legacy, process 12",
+    "consul-rights": expect.stringMatching(/^pass/),
   });
+});
+
+test.each<[string, RegExp, Partial<PreflightOptions>]>([
+  ["legacy-commands", /^fail: no bun/, { legacy: { worker: () => legacy(), checkReadiness: async () => ["no bun"] } }],
+  [
+    "worker-inspection",
+    /^inconclusive: .*server-2/,
+    { workers: async () => ({ seen: [WORKER], hidden: ["server-2"] }) },
+  ],
+  [
+    "worker-inspection",
+    /^inconclusive: .*connections/,
+    { workers: async () => ({ seen: [{ ...WORKER, exchangeSockets: undefined }], hidden: [] }) },
+  ],
+  ["consul-rights", /^fail: .*gvfx\/traffic/, { unwritableKeys: async () => ["gvfx/traffic"] }],
+])("planted: what a later step needs is missing: %s %s", async (id, outcome, planted) => {
+  expect((await checks(undefined, planted))[id]).toMatch(outcome);
 });
 
 test("planted: no leader, a voter that is missing, a node that was drained or is not known, a host that is not reached", async () => {
   answers["/v1/status/leader"] = "";
   answers["/v1/nodes"] = [{ ...READY[0], SchedulingEligibility: "ineligible" }];
   legacy = () => Promise.reject(new Error("nobody there"));
-  expect(await checks()).toEqual({
+  expect(await checks()).toMatchObject({
     "nomad-quorum": expect.stringMatching(/^fail: /),
     "nomad-nodes": expect.stringMatching(/^fail: server-1 .*ineligible.*server-2/),
     legacy: "inconclusive: nobody there",

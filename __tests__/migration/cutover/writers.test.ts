@@ -6,9 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseWriters, writersScript } from "../../../scripts/migration/cutover/world/writers";
 
-const LINUX = process.platform === "linux" ? describe : describe.skip;
-
-LINUX("on this machine", () => {
+describe("on this machine", () => {
   let folder: string;
   let exchange: Server;
   const running: ChildProcess[] = [];
@@ -56,11 +54,13 @@ LINUX("on this machine", () => {
     const { stdout, status } = spawnSync("sh", ["-s"], { input: writersScript(hosts), encoding: "utf8" });
     expect(status).toBe(0);
     const pids = new Set(running.map(({ pid }) => pid));
+    const parents = new Map([...stdout.matchAll(/^process (\d+) (\d+)$/gm)].map(([, pid, parent]) => [pid, parent]));
     const lines = stdout
       .split("\n")
       .filter(
         (line) =>
-          !line.startsWith("worker") || pids.has(Number(line.split(" ")[1])) || pids.has(Number(line.split(" ")[2])),
+          !line.startsWith("worker") ||
+          [line.split(" ")[1], parents.get(line.split(" ")[1])].some((pid) => pids.has(Number(pid))),
       );
     return parseWriters(lines, "here");
   }
@@ -91,13 +91,19 @@ LINUX("on this machine", () => {
 });
 
 test("planted: a machine that shows no process is not one without a worker", () => {
-  expect(() => parseWriters([], "server-1")).toThrow(/server-1.*\/proc/);
+  expect(() => parseWriters([], "server-1")).toThrow(/server-1 lists no processes/);
+  expect(() => parseWriters(["process 10 1"], "server-1")).toThrow(/only some/);
+});
+
+test("planted: what cannot be seen of a worker is not guessed", () => {
+  expect(() => parseWriters(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
+  expect(parseWriters(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
 });
 
 test("what a worker started belongs to it, however deep", () => {
   expect(
     parseWriters(
-      ["parent 1 0", "parent 10 1", "parent 11 10", "parent 12 11", "worker 10 1 - 1", "worker 12 11 - 2"],
+      ["process 1 0", "process 10 1", "process 11 10", "process 12 11", "worker 10 - 1", "worker 12 - 2"],
       "legacy",
     ),
   ).toEqual([{ side: "legacy", where: "legacy, process 10", exchangeSockets: 3 }]);

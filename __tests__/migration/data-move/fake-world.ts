@@ -110,6 +110,10 @@ export class FakeWorld implements World {
     ordersStay?: boolean;
     otherPid?: Writer;
     stranger?: Writer;
+    hidesEnvironment?: boolean;
+    unready?: string[];
+    unwritableKeys?: string[];
+    leftBehind?: string[];
     startsWithOldUrl?: boolean;
     tradingImpossible?: string;
     editedMeanwhile?: boolean;
@@ -145,6 +149,7 @@ export class FakeWorld implements World {
         writers: { worker: this.writer("worker"), api: this.writer("api") },
         freeBytes: this.free,
       }),
+      checkReadiness: async () => this.faults.unready ?? [],
       reaches: async () => this.reachable,
       readFile: async (path) =>
         path in state.files ? { text: state.files[path], sha256: sha(state.files[path]) } : undefined,
@@ -204,6 +209,7 @@ export class FakeWorld implements World {
       },
     });
     this.keys = this.mortal("keys", {
+      unwritable: async () => this.faults.unwritableKeys ?? [],
       owners: async () => ({ ...state.owners }),
       evidence: async () => ({ ...state.evidence }),
       setEvidence: async (evidence) => void (state.evidence = { ...evidence }),
@@ -222,6 +228,7 @@ export class FakeWorld implements World {
         replace || Object.keys(timescale.target).length === 0
           ? []
           : ["the platform's database has rows already: --replace-everything"],
+      leftBehind: async () => this.faults.leftBehind ?? [],
       copy: async () => {
         for (const table of Object.keys(timescale.target)) delete timescale.target[table];
         Object.assign(timescale.target, structuredClone(timescale.source));
@@ -310,11 +317,12 @@ export class FakeWorld implements World {
         ? { pid: name === "api" ? 11 : 12, args: this.faults.otherPid === name ? "sleep 600" : program }
         : undefined,
       ours: this.faults.otherPid !== name,
-      convexUrl: running
-        ? this.faults.startsWithOldUrl
-          ? OLD_URL
-          : this.envValue("backend/.env", "CONVEX_URL")
-        : undefined,
+      convexUrl:
+        running && !this.faults.hidesEnvironment
+          ? this.faults.startsWithOldUrl
+            ? OLD_URL
+            : this.envValue("backend/.env", "CONVEX_URL")
+          : undefined,
       variables: running ? { ...this.fromFiles(), ...this.processVariables } : {},
       strangers: this.faults.stranger === name ? [{ pid: 99, args: program }] : [],
     } as never;

@@ -16,6 +16,9 @@ const BEFORE: readonly (readonly [string, Plant])[] = [
     "a process that writes elsewhere than its file says",
     (world) => (world.state.files["backend/.env"] = "CONVEX_URL=http://100.64.0.99:3210\n"),
   ],
+  ["a host that hides the environment of its processes", (world) => (world.faults.hidesEnvironment = true)],
+  ["a host that could not start them again", (world) => (world.faults.unready = ["the login shell does not find bun"])],
+  ["a token that may not write the evidence", (world) => (world.faults.unwritableKeys = ["gvfx/evidence/data-move"])],
   ["no API", (world) => (world.state.running.api = false)],
   [
     "TIMESCALE_ on, and no database named",

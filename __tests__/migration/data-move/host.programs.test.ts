@@ -112,12 +112,11 @@ test("what was started is seen with its identity, its environment, and without s
     running: { args: expect.stringContaining("backend/src/jobs/worker.ts") as string },
   });
   expect(writers.api).toMatchObject({ ours: true, strangers: [] });
-  if (existsSync("/proc/self/environ")) expect(writers.worker.convexUrl).toBe("http://old:1");
-  if (existsSync("/proc/self/environ"))
-    expect(writers.worker.variables).toEqual({
-      TIMESCALE_URL: "postgres://a:p w@b/c",
-      TIMESCALE_RL_OPS_ENABLED: "true",
-    });
+  expect(writers.worker.convexUrl).toBe("http://old:1");
+  expect(writers.worker.variables).toEqual({
+    TIMESCALE_URL: "postgres://a:p w@b/c",
+    TIMESCALE_RL_OPS_ENABLED: "true",
+  });
   expect(freeBytes).toBeGreaterThan(0);
   await legacy.start(["worker", "api"]);
   expect((await legacy.inspect()).writers.worker.running?.pid).toBe(writers.worker.running!.pid);
@@ -161,7 +160,7 @@ test("a second worker of the checkout is a stranger; an editor, and another chec
   children.push(second, editor, elsewhere);
   await new Promise((done) => setTimeout(done, 100));
   const { strangers } = (await legacy.inspect()).writers.worker;
-  expect(strangers.map(({ pid }) => pid)).toEqual(existsSync("/proc/self/cwd") ? [second.pid] : []);
+  expect(strangers.map(({ pid }) => pid)).toEqual([second.pid]);
 });
 
 test("what a worker started is no stranger", async () => {

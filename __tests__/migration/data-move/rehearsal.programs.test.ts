@@ -188,6 +188,7 @@ describeWithBun("a move between two doubles of Convex", () => {
         freeBytes: async () => 2 ** 40,
       },
       keys: {
+        unwritable: async () => [],
         owners: async () => ({ worker: "legacy", traffic: "legacy" }),
         evidence: async () => evidence,
         setEvidence: async (given) => void (evidence = given),

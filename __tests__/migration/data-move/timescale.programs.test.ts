@@ -1,6 +1,6 @@
 /** The database of TIMESCALE_URL moved by the real programs, where this machine has them. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,9 +9,16 @@ import { timescale } from "../../../scripts/migration/data-move/world/timescale"
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
-const programs = versions
-  .map((version) => `/usr/lib/postgresql/${version}/bin`)
-  .find((folder) => existsSync(join(folder, "initdb")));
+/** A Postgres on the PATH comes first: it may have TimescaleDB. */
+const programs = [
+  ...(process.env.PATH ?? "").split(":"),
+  ...versions.map((version) => `/usr/lib/postgresql/${version}/bin`),
+].find((folder) => existsSync(join(folder, "initdb")));
+const hasTimescale =
+  programs !== undefined &&
+  existsSync(
+    `${String(spawnSync(join(programs, "pg_config"), ["--sharedir"]).stdout).trim()}/extension/timescaledb.control`,
+  );
 const described = programs === undefined ? describe.skip : describe;
 
 test("an address becomes libpq's variables, safe in a shell", () => {
@@ -37,7 +44,11 @@ described("with a Postgres of this machine", () => {
   const sql = (database: string, text: string): string =>
     execFileSync("psql", ["-XAtq", "-v", "ON_ERROR_STOP=1", "-c", text, url(database)], { encoding: "utf8" }).trim();
   const run = async (script: string): Promise<string[]> => {
-    const { status, stdout, stderr } = spawnSync("sh", ["-s"], { input: script, encoding: "utf8" });
+    const { status, stdout, stderr } = spawnSync("sh", ["-s"], {
+      input: script,
+      encoding: "utf8",
+      env: { PATH: process.env.PATH, HOME: folder, SHELL: "/bin/sh" },
+    });
     if (status !== 0) throw new Error(stderr.trim().split("\n").at(-1));
     return stdout.split("\n").filter(Boolean);
   };
@@ -53,6 +64,7 @@ described("with a Postgres of this machine", () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-pg-"));
     chmodSync(folder, 0o777);
+    writeFileSync(join(folder, ".profile"), `echo welcome; export PGHOSTADDR=127.0.0.9 PATH="${programs}:$PATH"\n`);
     number = await new Promise<number>((done) => {
       const server = createServer().listen(0, "127.0.0.1", () => {
         const { port: free } = server.address() as AddressInfo;
@@ -69,7 +81,7 @@ described("with a Postgres of this machine", () => {
       "-l",
       join(folder, "log"),
       "-o",
-      `-p ${number} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${join(folder, "sockets")} -c fsync=off`,
+      `-p ${number} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${join(folder, "sockets")} -c fsync=off${hasTimescale ? " -c shared_preload_libraries=timescaledb -c timescaledb.max_background_workers=0" : ""}`,
       "start",
     ]);
     for (const database of ["legacy", "platform"]) sql("postgres", `CREATE DATABASE ${database}`);
@@ -126,6 +138,57 @@ described("with a Postgres of this machine", () => {
     expect([after.get("ops_alerts")?.rows, after.get("trades")?.rows]).toEqual([0, 500]);
     await database.clear();
   });
+
+  test("a schema that the platform's database cannot take is refused before the freeze, and a failed copy changes nothing", async () => {
+    sql("postgres", "CREATE DATABASE typed");
+    sql("typed", "CREATE TYPE side AS ENUM ('long'); CREATE TABLE trades (side side)");
+    sql("platform", "CREATE TABLE trades (id text); INSERT INTO trades VALUES ('kept')");
+    const database = moved("typed", "typed");
+    expect(await database.check(true)).toEqual([expect.stringMatching(/type "public.side" does not exist/)]);
+    await expect(database.copy()).rejects.toThrow(/public.side/);
+    expect(await moved().check(true)).toEqual([]);
+    expect(sql("platform", "SELECT id FROM trades")).toBe("kept");
+    await database.clear();
+  });
+
+  // Registered only where the extension is installed, which no distribution's Postgres package does.
+  if (hasTimescale)
+    test("TimescaleDB: hypertables become plain tables, compressed chunks too, and what stays behind is named", async () => {
+      sql("postgres", "CREATE DATABASE hyper");
+      for (const statement of [
+        "CREATE EXTENSION timescaledb",
+        `CREATE TABLE "Candles" (id bigserial, gone int, pair text, at timestamptz, close float8, note text,
+          twice float8 GENERATED ALWAYS AS (close * 2) STORED, PRIMARY KEY (pair, at)); ALTER TABLE "Candles" DROP gone`,
+        `SELECT create_hypertable('"Candles"', 'at', chunk_time_interval => interval '1 day')`,
+        `INSERT INTO "Candles" (pair, at, close, note) SELECT 'p' || n % 3, timestamptz '2026-01-01' + n * interval '1 min', random(), E'ä\\n\\\\.\\n' FROM generate_series(1, 9000) n`,
+        `ALTER TABLE "Candles" SET (timescaledb.compress, timescaledb.compress_segmentby = 'pair')`,
+        `SELECT compress_chunk(c) FROM show_chunks('"Candles"', older_than => timestamptz '2026-01-05') c`,
+        `CREATE TABLE fills (pair text, at timestamptz, FOREIGN KEY (pair, at) REFERENCES "Candles"); INSERT INTO fills SELECT pair, at FROM "Candles" ORDER BY at DESC LIMIT 2`,
+        `CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', at) AS hour, avg(close) FROM "Candles" GROUP BY 1`,
+        `CREATE VIEW latest AS SELECT max(hour) FROM hourly; CREATE VIEW days AS SELECT time_bucket('1 day', at) FROM "Candles"; CREATE VIEW pairs AS SELECT DISTINCT pair FROM "Candles"`,
+        `SELECT add_retention_policy('"Candles"', interval '100 years')`,
+      ])
+        sql("hyper", statement);
+      expect(sql("hyper", "SELECT count(*) > 0 FROM timescaledb_information.chunks WHERE is_compressed")).toBe("t");
+      const database = moved("hyper", "hyper");
+      expect(await database.check(false)).toEqual([]);
+      await database.copy();
+      await database.copy();
+      const after = await database.fingerprint("nomad");
+      expect([...after].map(([table, { rows }]) => [table, rows])).toEqual([
+        ["Candles", 9000],
+        ["fills", 2],
+      ]);
+      expect(after).toEqual(await database.fingerprint("legacy"));
+      expect(sql("platform", `SELECT nextval('"Candles_id_seq"'), count(*) FROM pairs`)).toBe("9001|3");
+      expect(await database.leftBehind()).toEqual([
+        "continuous aggregate public.hourly",
+        expect.stringMatching(/^job policy_retention on Candles .*100 years/),
+        "view public.days",
+        "view public.latest",
+      ]);
+      await database.clear();
+    });
 
   test("another database than the environment names is not moved", async () => {
     expect(await moved("legacy", "other").check(false)).toEqual([

@@ -286,8 +286,9 @@ export class Machines {
 }
 
 /** The methods of a proxy, which a spread leaves out. */
-const pick = ({ owners, evidence, setEvidence, end }: World["keys"]): Omit<World["keys"], "hold"> => ({
+const pick = ({ owners, evidence, setEvidence, end, unwritable }: World["keys"]): Omit<World["keys"], "hold"> => ({
   end,
+  unwritable,
   owners,
   evidence,
   setEvidence,

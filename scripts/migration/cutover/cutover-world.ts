@@ -13,6 +13,7 @@ import { backfillAccess } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
 import { LEGACY } from "../../systems/machines";
+import { findUnwritableKeys } from "../key-rights";
 import { borrowClaim } from "../downtime";
 import { moveWorld } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
@@ -138,6 +139,9 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
           servers: env.nodes.length + 1,
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
+          workers,
+          unwritableKeys: () =>
+            findUnwritableKeys(kv, [paths.workerOwner, paths.traffic, paths.sections, `${paths.evidence}/watch`]),
           ...(env.egress
             ? {
                 egress: {

@@ -57,8 +57,8 @@ export interface WorkerProcess {
   readonly side: Side;
   /** "server-1, allocation 8a3f" or "legacy, process 4711". */
   readonly where: string;
-  /** Connections to the exchange that its processes hold. */
-  readonly exchangeSockets: number;
+  /** Connections to the exchange that its processes hold; undefined when they cannot be seen. */
+  readonly exchangeSockets: number | undefined;
 }
 
 /** Workers by the processes of every machine. */

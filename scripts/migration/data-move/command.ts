@@ -21,7 +21,7 @@ import { PLAN } from "./plan";
 import { moveSettings } from "./settings";
 import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
-import { runPreflight } from "./steps/preflight";
+import { describeLeftBehind, runPreflight } from "./steps/preflight";
 import { moveStatus, formatFreeze, formatStatus } from "./text";
 import type { World } from "./world";
 
@@ -199,16 +199,18 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   };
 
   const dryRun = async ({ env, printResult }: CommandContext, opened: World, flags: Flags): Promise<number> => {
-    const { problems } = await runPreflight({
+    const { problems, facts } = await runPreflight({
       world: opened,
       settings: moveSettings(env),
       options: optionsOf(flags, opened),
     });
     const steps = PLAN.map(({ id, title, phase }) => ({ step: id, title, phase }));
-    printResult({ environment: env.name, problems, steps }, () =>
+    const leftBehind = facts?.leftBehind;
+    printResult({ environment: env.name, problems, steps, ...(leftBehind && { leftBehind }) }, () =>
       [
         ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
         "",
+        ...(leftBehind ?? []).map(describeLeftBehind),
         problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : refusal(problems).message,
       ].join("\n"),
     );
@@ -317,8 +319,9 @@ Before anything is changed, everything that stands in the way is reported at onc
 switch on. CONVEX_URL of the legacy processes changes only after a validation that is recorded in Consul. After a kill or
 an interruption at any point, --resume continues. Until the processes start again, \`gvfx data move undo\` goes back.
 
-Reads CONSUL_HTTP_TOKEN (the cutover operator's) and CONSUL_CACERT, VAULT_TOKEN and VAULT_CACERT, ALERT_TOKEN (to
-announce the freeze; else from Vault), LEGACY_CONVEX_ADMIN_KEY where no command prints it, GVFX_APP_SOURCE.
+Reads CONSUL_HTTP_TOKEN and NOMAD_TOKEN (the cutover operator's) with CONSUL_CACERT and NOMAD_CACERT; with Vault also
+VAULT_TOKEN and VAULT_CACERT; ALERT_TOKEN (to announce the freeze; else from the secret store), LEGACY_CONVEX_ADMIN_KEY
+where no command prints it, GVFX_APP_SOURCE.
 The lab (GVFX_ENV=lab) needs none: its credentials are in its states.
 
 Exit status: 0 when it is done, 1 when it was refused or something was found wrong, 2 when it could not be done, 130 when interrupted.`;

@@ -22,6 +22,8 @@ export interface Facts {
     /** What the gate said before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
+    /** Continuous aggregates and policies of Timescale, which are not moved. */
+    readonly leftBehind?: readonly string[];
   };
   /** How long an export of legacy's Convex takes. */
   readonly trial: { readonly seconds: number | null };

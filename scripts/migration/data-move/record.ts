@@ -53,6 +53,7 @@ export function evidenceRecord(context: StepContext): string {
     compared: maybe("compare"),
     closedRuns: maybe("close-runs")?.closed,
     timescale: maybe("timescale") ?? null,
+    leftBehind: maybe("preflight")?.leftBehind,
     freeze: {
       ...freeze,
       haltedSeconds: secondsBetween(freeze.halted, freeze.over),

@@ -61,6 +61,8 @@ export interface Keys {
   owners(): Promise<Owners>;
   /** Of the gate data-move. */
   evidence(): Promise<Evidence>;
+  /** The keys of the evidence that the token may not write. Changes nothing. */
+  unwritable(): Promise<readonly string[]>;
   /** Undefined removes. */
   setEvidence(evidence: Evidence): Promise<void>;
   /** Keeps away other commands that change who writes. The same move may call it again. @throws UserError that says what is under way */
@@ -85,7 +87,9 @@ export interface Timescale {
   targetUrl(): Promise<string>;
   /** @param replace whether rows of the target may go @returns what stands in the way: a missing program, such rows, a database that is not reached */
   check(replace: boolean): Promise<readonly string[]>;
-  /** Copies the schema and its rows, replacing what the target has of it. Tables that only the target has are emptied. */
+  /** What only the Timescale extension can run, and so is not copied: continuous aggregates, policies. A phrase each. */
+  leftBehind(): Promise<readonly string[]>;
+  /** Copies the schema and its rows, hypertables as plain tables, replacing what the target has of it. Tables that only the target has are emptied. */
   copy(): Promise<void>;
   /** By table: rows, and a hash over them that does not depend on their order. */
   fingerprint(side: Side): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;

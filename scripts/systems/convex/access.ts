@@ -1,10 +1,10 @@
 /** How the operator's machine reaches either side's Convex: its address, and its admin key on request. */
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { quoted } from "../../../contracts/shell";
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
 import { commandHints } from "../connect";
+import { LOGIN_ENVIRONMENT, inCheckout, loginCommand } from "../legacy/shell";
 import { LEGACY } from "../machines";
 import { runScript } from "../ssh";
 import type { Side } from "../sides";
@@ -105,8 +105,6 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   return key;
 }
 
-/** runScript becomes root where it may; a command of the checkout must run as the login user, who owns it. */
-export function asLoginUser(checkout: string, command: string): string {
-  const script = quoted(`cd ${quoted(checkout)} && ${command}`);
-  return `if [ -n "\${SUDO_USER:-}" ]; then exec sudo -n -H -u "$SUDO_USER" sh -c ${script} </dev/null; fi\nexec sh -c ${script} </dev/null\n`;
-}
+/** Runs a command of the checkout as the login user, with the PATH of that user's login shell. */
+export const asLoginUser = (checkout: string, command: string): string =>
+  inCheckout(checkout, `${LOGIN_ENVIRONMENT}\n${loginCommand(command)}`);

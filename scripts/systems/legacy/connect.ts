@@ -4,6 +4,7 @@ import type { Connection } from "../connection";
 import { LEGACY } from "../machines";
 import { runScript } from "../ssh";
 import { type SqlDatabase, queryScript } from "./psql";
+import { checkoutRunner, type ScriptRunner } from "./shell";
 import { TIMESCALE_KEY, effectiveValues } from "./variables";
 import type { LegacyHost } from "./types";
 import { legacyHost, type HostCommands } from "./host";
@@ -22,10 +23,7 @@ export function hostCommands({ legacy, dataMove }: Connection["env"]): HostComma
   };
 }
 
-const createScriptRunner = (
-  connection: Connection,
-  signal?: AbortSignal,
-): ((script: string) => Promise<readonly string[]>) => {
+const createScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {
   const machine = connection.machine(LEGACY);
   const variables = withoutCredentials(connection.variables);
   return (script) => runScript(machine, script, { variables, signal });
@@ -38,13 +36,13 @@ export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal
 /** The database of TIMESCALE_URL, as the legacy processes have it. */
 export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove, legacy } = connection.env;
-  const run = createScriptRunner(connection, signal);
+  const run = checkoutRunner(createScriptRunner(connection, signal), legacy.checkout);
   const host = connectToLegacyHost(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
     async query(sql) {
       const { [TIMESCALE_KEY]: address = "" } = await effectiveValues(host, dataMove, [TIMESCALE_KEY]);
-      return run(queryScript(legacy.checkout, address, sql));
+      return run(queryScript(address, sql));
     },
   };
 }

@@ -2,7 +2,9 @@
 import { createHash } from "node:crypto";
 import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
-import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "./variables";
+import { isDescendant, parseParents } from "./processes";
+import { findReadinessProblems } from "./readiness";
+import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "./variables";
 import {
   PROGRAMS,
   WRITERS,
@@ -21,7 +23,7 @@ import {
   stopScript,
   valuesScript,
 } from "./scripts";
-import { inCheckout } from "./shell";
+import { checkoutRunner, type ScriptRunner } from "./shell";
 
 /** A start answers at once, and its process is there within a second; a busy host takes longer. */
 const START_TIMEOUT_MS = 30_000;
@@ -39,22 +41,26 @@ export interface HostCommands {
   readonly grace: Duration;
 }
 
-/** @param run runs a script with `sh` on the host and returns the lines it printed. @throws when it ends with another status than 0 */
-export function legacyHost(commands: HostCommands, run: (script: string) => Promise<readonly string[]>): LegacyHost {
+export function legacyHost(commands: HostCommands, run: ScriptRunner): LegacyHost {
   const { checkout, pidFiles, stop, start, grace } = commands;
-  const runInCheckout = (body: string): Promise<readonly string[]> => run(inCheckout(checkout, body));
+  const runInCheckout = checkoutRunner(run, checkout);
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
       await runInCheckout(
         inspectScript(
           WRITERS.map((name) => ({ name, pidFile: pidFiles[name], program: PROGRAMS[name] })),
-          [TIMESCALE_KEY, ...TIMESCALE_SWITCHES],
+          [CONVEX_KEY, TIMESCALE_KEY, ...TIMESCALE_SWITCHES],
         ),
       ),
       checkout,
     );
   return {
     inspect,
+    checkReadiness: async ({ commands: others = [], files = [] }) =>
+      findReadinessProblems(runInCheckout, await inspect(), {
+        commands: [...WRITERS.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
+        files,
+      }),
     reaches: async (url) => (await runInCheckout(reachScript(url))).includes("yes"),
     async readFile(path): Promise<HostFile | undefined> {
       const [line] = (await runInCheckout(readScript(path))).filter((text) => text.startsWith("text"));
@@ -105,52 +111,44 @@ const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString
 
 function parseHostStatus(lines: readonly string[], checkout: string): HostStatus {
   const words = lines.map((line) => line.split(" "));
-  const parents = new Map(
-    words.filter(([kind]) => kind === "process").map(([, pid, parent]) => [Number(pid), Number(parent)]),
+  const parents = parseParents(words, "the legacy host");
+  const spellings = [checkout, decodeBase64(words.find(([kind]) => kind === "checkout")?.[1])].filter((path) =>
+    path.startsWith("/"),
   );
   const writer = (name: Writer): WriterStatus => {
-    const [, , pid, args, url] = words.find(([kind, of]) => kind === "running" && of === name) ?? [];
-    const running = pid === undefined ? undefined : { pid: Number(pid), args: decodeBase64(args) };
-    const variables = Object.fromEntries(
-      words.flatMap(([kind, of, key, value]) =>
-        kind === "variable" && of === name ? [[key, decodeBase64(value)]] : [],
-      ),
+    const linesOf = (wanted: string): string[][] =>
+      words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
+    const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
+    const assignments = linesOf("variable");
+    // `ps -E` cannot tell a variable from the same text inside another one's value.
+    const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
+    const { [CONVEX_KEY]: convexUrl, ...variables } = Object.fromEntries(
+      isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeBase64(value)]),
     );
-    // A worker under its lease is a child of the process that the pid file names.
-    const strangers = words.flatMap(([kind, of, match, matched, cwd]) =>
-      kind === "match" &&
-      of === name &&
-      !isDescendant(Number(match), running?.pid, parents) &&
-      runsInCheckout(decodeBase64(matched), decodeBase64(cwd), checkout)
-        ? [{ pid: Number(match), args: decodeBase64(matched) }]
-        : [],
-    );
-    return {
-      running,
-      ours: running !== undefined && running.args.includes(PROGRAMS[name]),
-      convexUrl: decodeBase64(url) || undefined,
-      variables,
-      strangers,
-    };
+    const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
+      const other = { pid: Number(pid), args: decodeBase64(args) };
+      // A worker under its lease is a child of the process that the pid file names.
+      if (isDescendant(other.pid, running?.pid, parents)) return [];
+      const belongs = runsInCheckout(other.args, decodeBase64(directory), spellings);
+      return belongs === false ? [] : [belongs ? other : { ...other, directoryUnknown: true }];
+    });
+    return { running, ours: running?.args.includes(PROGRAMS[name]) === true, convexUrl, variables, strangers };
   };
   const free = words.find(([kind]) => kind === "free")?.[1];
   if (free === undefined)
     throw new Error(
       "the legacy host did not say how much space is free where the checkout is (df -Pk .); see that it runs there",
     );
-  if (parents.size === 0)
-    throw new Error(
-      "the legacy host lists no processes, so a running worker would go unnoticed. Fix: make `ps -eo pid=,ppid=` work for the SSH user",
-    );
   return { writers: { worker: writer("worker"), api: writer("api") }, freeBytes: Number(free) * 1_024 };
 }
 
-/** Also itself. */
-function isDescendant(pid: number, from: number | undefined, parents: ReadonlyMap<number, number>): boolean {
-  for (let at: number | undefined = pid; at !== undefined && at > 1; at = parents.get(at)) if (at === from) return true;
-  return false;
+/**
+ * Another checkout's process, or a container's, is not this app's; nor is an editor that has the file open.
+ * @returns undefined when only its working directory could tell, and that cannot be seen
+ */
+function runsInCheckout(args: string, directory: string, checkouts: readonly string[]): boolean | undefined {
+  if (!/\b(bun|node)\b/.test(args)) return false;
+  if (checkouts.some((checkout) => args.includes(`${checkout}/`) || `${directory}/`.startsWith(`${checkout}/`)))
+    return true;
+  return directory === "" ? undefined : false;
 }
-
-/** Another checkout's process, or a container's, is not this app's; nor is an editor that has the file open. */
-const runsInCheckout = (args: string, cwd: string, checkout: string): boolean =>
-  /\b(bun|node)\b/.test(args) && (args.includes(`${checkout}/`) || cwd === checkout || cwd.startsWith(`${checkout}/`));

@@ -1,20 +1,26 @@
 /** Scripts that run psql on the legacy host. */
 import { quoted } from "../../../contracts/shell";
-import { inCheckout } from "./shell";
+import { LOGIN_PATH } from "./shell";
 
 /** Rows read alike in both: a hash over their text must not depend on a server's settings. */
 const OPTIONS =
   "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
 
-export const inBash = (checkout: string, body: string): string =>
-  inCheckout(checkout, `bash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`);
+/** With the PATH of the user's login shell, where Homebrew's programs are. */
+export const inBash = (body: string): string =>
+  `${LOGIN_PATH}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
+
+export const PSQL = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
+
+/** Points the Postgres programs at a database. @param variables from `libpqVariables` */
+export const exportConnection = (variables: string): string =>
+  `export ${variables} PGOPTIONS=${quoted(OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
 export const psqlScript = (variables: string, sql: string): string =>
-  `export ${variables} PGOPTIONS=${quoted(OPTIONS)}\npsql -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
+  `${exportConnection(variables)}\n${PSQL} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
 
 /** Queries a database from the legacy host. @param url postgres://… */
-export const queryScript = (checkout: string, url: string, sql: string): string =>
-  inBash(checkout, psqlScript(libpqVariables(url), sql));
+export const queryScript = (url: string, sql: string): string => inBash(psqlScript(libpqVariables(url), sql));
 
 /** As libpq's variables, quoted for a shell. @throws Error when it is no address of a database */
 export function libpqVariables(url: string): string {

@@ -1,13 +1,15 @@
 /** Scripts for the legacy host. They print lines of words; values that may hold blanks are base64. */
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
-import { FUNCTIONS } from "./shell";
+import { PROCESS_FUNCTIONS } from "./processes";
+import { FUNCTIONS, LOGIN_ENVIRONMENT, loginCommand } from "./shell";
 
 /** Last lines that are shown of a failed start. */
 const ERROR_LINES = 5;
 
 /**
- * running <writer> <pid> <args> <CONVEX_URL>; variable <writer> <key> <value>; process <pid> <parent>; match <writer> <pid> <args> <working folder>; free <KiB>
+ * running <writer> <pid> <args>; variable <writer> <key> <value>; process <pid> <parent>;
+ * match <writer> <pid> <args> <working directory, empty when it cannot be seen>; checkout <directory>; free <KiB>
  * @param variables keys that are looked for in the environment of each writer
  */
 export function inspectScript(
@@ -15,28 +17,30 @@ export function inspectScript(
   variables: readonly string[],
 ): string {
   return [
-    FUNCTIONS,
-    `variable_of() { if [ -r "/proc/$1/environ" ]; then tr '\\0' '\\n' <"/proc/$1/environ" | sed -n "s/^$2=//p" | head -n 1; fi; }
-running() {
+    PROCESS_FUNCTIONS,
+    `running() {
   pid=$(pid_in "$2"); [ -n "$pid" ] || return 0
   args=$(args_of "$pid") || return 0
-  echo "running $1 $pid $(field "$args") $(field "$(variable_of "$pid" CONVEX_URL)")"
-  for key in ${variables.join(" ")}; do
-    value=$(variable_of "$pid" "$key")
-    [ -z "$value" ] || echo "variable $1 $key $(field "$value")"
+  echo "running $1 $pid $(field "$args")"
+  environment_of "$pid" 2>/dev/null | grep -aE '^(${variables.join("|")})=.' | while IFS= read -r line; do
+    echo "variable $1 \${line%%=*} $(field "\${line#*=}")"
   done
 }
-matching() {
-  ps -ww -eo pid=,stat=,args= | while read -r pid stat args; do
-    case "$stat" in Z*) continue ;; esac
-    case "$args" in *"$2"*) echo "match $1 $pid $(field "$args") $(field "$(readlink "/proc/$pid/cwd" 2>/dev/null)")" ;; esac
+others() {
+  matching "$2" | while read -r pid args; do
+    if ! directory=$(directory_of "$pid" 2>/dev/null); then
+      if in_container "$pid" 2>/dev/null || ! args_of "$pid" >/dev/null; then continue; fi
+    fi
+    echo "match $1 $pid $(field "$args") $(field "$directory")"
   done
 }
-ps -eo pid=,ppid= | while read -r pid parent; do echo "process $pid $parent"; done
+list_parents
+# As the system spells it: without links, and with the same escapes as the directories above.
+echo "checkout $(field "$(directory_of $$ 2>/dev/null)")"
 df -Pk . | awk 'NR == 2 { print "free " $4 }'`,
     ...writers.flatMap(({ name, pidFile, program }) => [
       `running ${name} ${quoted(pidFile)}`,
-      `matching ${name} ${quoted(program)}`,
+      `others ${name} ${quoted(program)}`,
     ]),
   ].join("\n");
 }
@@ -60,13 +64,13 @@ export function replaceScript(
 ): string {
   return `${FUNCTIONS}
 set -eu
-file=$(readlink -f ${quoted(path)} 2>/dev/null || echo ${quoted(path)})
+file=$(target_of ${quoted(path)})
 [ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by somebody meanwhile" >&2; exit 3; }
 ${backup === undefined ? "" : `if [ ! -e ${quoted(backup)} ]; then cp -p "$file" ${quoted(`${backup}.new`)}; mv ${quoted(`${backup}.new`)} ${quoted(backup)}; fi`}
 new=$(mktemp "$file.XXXXXX")
 trap 'rm -f "$new"' EXIT
 cp -p "$file" "$new"
-base64 -d >"$new" <<'GVFX_END_OF_TEXT'
+base64 --decode >"$new" <<'GVFX_END_OF_TEXT'
 ${text.toString("base64").replace(/.{76}/g, "$&\n")}
 GVFX_END_OF_TEXT
 sync
@@ -97,25 +101,27 @@ export function stopScript({
 }): string {
   const tenths = Math.ceil(grace.seconds * 10);
   return `${FUNCTIONS}
+${LOGIN_ENVIRONMENT}
 file=${quoted(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
 args=$(args_of "$pid") || exit 0
 case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process is gone, or another has its pid.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
-${command === undefined ? 'kill -TERM "$pid"' : `bash -lc ${quoted(command)} </dev/null >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} ended with status $?" >&2; exit 1; }`}
+${command === undefined ? 'kill -TERM "$pid"' : `${loginCommand(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} ended with status $?" >&2; exit 1; }`}
 gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") goes on after SIGKILL" >&2; exit 4; }; }
 # Another process may have this pid soon.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
 }
 
-/** In a login shell: the user's profile says where bun is. Output goes to a file: the started process must not hold the session's output open. */
+/** The user's login shell says where bun is. Output goes to a file: the started process must not hold the session's output open. */
 export function startScript(command: string): string {
-  return `said=$(mktemp)
+  return `${LOGIN_ENVIRONMENT}
+said=$(mktemp)
 trap 'rm -f "$said"' EXIT
-bash -lc ${quoted(command)} </dev/null >"$said" 2>&1 || {
+${loginCommand(command)} >"$said" 2>&1 || {
   status=$?
-  tail -n ${ERROR_LINES} "$said" | tr '\\n' ' ' >&2
+  tail -n ${ERROR_LINES} "$said" | LC_ALL=C tr '\\n' ' ' >&2
   echo "(status $status)" >&2
   exit 1
 }`;

@@ -1,18 +1,38 @@
-/** Shell text for the legacy host, which may be any Unix: POSIX sh, ps, and bash for the app's own scripts. */
+/** Shell text for the legacy host, Linux or macOS: POSIX sh and tools, and bash 3.2 for the app's own scripts. */
 import { quoted } from "../../../contracts/shell";
 
 /** No env file has a line like this. */
 const END = "GVFX_END_OF_SCRIPT";
+/** Ends what the shell's startup files printed. */
+const OUTPUT_BEGINS = "GVFX_OUTPUT_BEGINS";
+/** Startup files take a second or two; one that waits for a terminal never ends. */
+const LOGIN_TIMEOUT_SECONDS = 20;
+
+/** Runs a script with `sh` on a machine and returns the lines it printed. @throws when it ends with another status than 0 */
+export type ScriptRunner = (script: string) => Promise<readonly string[]>;
+
+/** Drops the output of startup files: sshd runs every command by the user's shell, and zsh always reads .zshenv. */
+export const withoutStartupOutput =
+  (run: ScriptRunner): ScriptRunner =>
+  async (script) => {
+    const lines = await run(`printf '\\n%s\\n' ${OUTPUT_BEGINS}\n${script}`);
+    return lines.slice(lines.indexOf(OUTPUT_BEGINS) + 1);
+  };
 
 /**
- * A script in the checkout, run as the login user: the ssh client becomes root where it may, and what
+ * Runs scripts in the checkout, as the login user: the ssh client becomes root where it may, and what
  * root starts or writes there would be root's. By standard input, since every user can see arguments.
  */
+export const checkoutRunner =
+  (run: ScriptRunner, checkout: string): ScriptRunner =>
+  (body) =>
+    withoutStartupOutput(run)(inCheckout(checkout, body));
+
 export function inCheckout(checkout: string, body: string): string {
   return [
     'as_login() { if [ "$(id -u)" -eq 0 ] && [ -n "${SUDO_USER:-}" ]; then sudo -n -H -u "$SUDO_USER" sh -s; else sh -s; fi; }',
     `as_login <<'${END}'`,
-    'export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
+    '[ ! -d "/run/user/$(id -u)" ] || export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
     `cd ${quoted(checkout)} || exit 1`,
     body,
     END,
@@ -21,10 +41,47 @@ export function inCheckout(checkout: string, body: string): string {
   ].join("\n");
 }
 
+/**
+ * Defines `load_login_environment`, which exports what the user has in a terminal. The shell is interactive too, because
+ * Homebrew's installer writes to .zprofile and Bun's to .zshrc; if that fails, it is a login shell alone. Only variables
+ * are taken from it, so startup files may print, read input or change directory.
+ */
+export const LOGIN_ENVIRONMENT = `load_login_environment() {
+  gvfx_exports=$(mktemp) || exit 1
+  for gvfx_mode in '-l -i' -l; do
+    GVFX_EXPORTS=$gvfx_exports "\${SHELL:-/bin/sh}" $gvfx_mode -c '/bin/sh -c "unset PWD OLDPWD SHELLOPTS GVFX_EXPORTS; export -p" >"$GVFX_EXPORTS"' </dev/null >/dev/null 2>&1 &
+    gvfx_shell=$!
+    (n=0; while kill -0 "$gvfx_shell"; do n=$((n + 1)); [ "$n" -le ${LOGIN_TIMEOUT_SECONDS} ] || kill -KILL "$gvfx_shell"; sleep 1; done) </dev/null >/dev/null 2>&1 &
+    wait "$gvfx_shell" 2>/dev/null
+    [ ! -s "$gvfx_exports" ] || break
+  done
+  gvfx_exported=$(cat "$gvfx_exports"; rm -f "$gvfx_exports")
+  [ -n "$gvfx_exported" ] || { echo "the login shell \${SHELL:-/bin/sh} of the legacy host ran no command, so its PATH is unknown. Fix: make this work there without a terminal: \${SHELL:-/bin/sh} -l -c env" >&2; exit 1; }
+  eval "$gvfx_exported"
+}`;
+
+/** Takes only PATH from the login shell: the user's own PGHOSTADDR or PGSERVICE must not redirect a program. */
+export const LOGIN_PATH = `${LOGIN_ENVIRONMENT}
+gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
+PATH=$gvfx_path:$PATH`;
+
+/** One of `legacy.commands`, with the environment of the user's login shell. Needs LOGIN_ENVIRONMENT. */
+export const loginCommand = (command: string): string =>
+  `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;
+
 /** Functions that several scripts use. */
 export const FUNCTIONS = `b64() { base64 | tr -d '\\n'; }
 field() { printf '%s' "$1" | b64; }
 sum() { if command -v sha256sum >/dev/null 2>&1; then sha256sum; else shasum -a 256; fi | cut -d ' ' -f 1; }
-pid_in() { [ -s "$1" ] || return 0; tr -dc '0-9' <"$1"; }
+# Follows links; readlink has no -f before macOS 12.3.
+target_of() (
+  path=$1
+  while [ -L "$path" ] && [ -e "$path" ]; do
+    link=$(readlink "$path")
+    case "$link" in /*) path=$link ;; *) path=$(dirname "$path")/$link ;; esac
+  done
+  printf '%s\\n' "$path"
+)
+pid_in() { [ -s "$1" ] || return 0; LC_ALL=C tr -dc '0-9' <"$1"; }
 # A dead process that nobody has asked for yet is dead.
-args_of() { case "$(ps -o stat= -p "$1" 2>/dev/null)" in ''|Z*) return 1 ;; esac; ps -ww -o args= -p "$1" 2>/dev/null; }`;
+args_of() { case "$(ps -o stat= -p "$1" 2>/dev/null)" in ''|*Z*) return 1 ;; esac; ps -ww -o args= -p "$1" 2>/dev/null; }`;

@@ -11,6 +11,8 @@ export interface HostProcess {
   readonly pid: number;
   /** Its command line. */
   readonly args: string;
+  /** Its working directory cannot be seen, so it may belong to another checkout. */
+  readonly directoryUnknown?: boolean;
 }
 
 export interface WriterStatus {
@@ -32,6 +34,11 @@ export interface HostStatus {
   readonly freeBytes: number;
 }
 
+/** Why nobody can tell which Convex a running writer uses, and the fix. */
+export const describeUnknownConvex = (writer: string): string =>
+  `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
+  `Fix: set legacy.host.ssh.user to the user that it runs as, and start it with the variable exported (set -a; . backend/.env)`;
+
 export interface HostFile {
   readonly text: string;
   /** Hexadecimal. A write checks it, so no other change is lost. */
@@ -41,6 +48,14 @@ export interface HostFile {
 /** The legacy host. Every method throws when the host cannot be reached. */
 export interface LegacyHost {
   inspect(): Promise<HostStatus>;
+  /**
+   * Checks that the writers can be inspected, stopped and started again. Changes nothing.
+   * @param also further commands that will be run, and files that will be replaced @returns a sentence for each problem
+   */
+  checkReadiness(also: {
+    readonly commands?: readonly string[];
+    readonly files?: readonly string[];
+  }): Promise<readonly string[]>;
   /** Whether an HTTP address answers the host itself. */
   reaches(url: string): Promise<boolean>;
   /** A file of the checkout; undefined when there is none. */

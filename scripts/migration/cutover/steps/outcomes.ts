@@ -50,11 +50,14 @@ export function judgeSingleWorker(
   holder: string | undefined,
   { commands }: CutoverSettings,
 ): Outcome & { readonly facts: { readonly writers: number; readonly sockets: number } } {
-  const facts = { writers: seen.length, sockets: seen.reduce((sum, { exchangeSockets }) => sum + exchangeSockets, 0) };
+  const facts = {
+    writers: seen.length,
+    sockets: seen.reduce((sum, { exchangeSockets = 0 }) => sum + exchangeSockets, 0),
+  };
   const where = seen
     .map(
       ({ where: at, side: of, exchangeSockets: n }) =>
-        `${at} (${of}, ${n} connection${n === 1 ? "" : "s"} to the exchange)`,
+        `${at} (${of}, ${n ?? "an unknown number of"} connection${n === 1 ? "" : "s"} to the exchange)`,
     )
     .join("; ");
   const wrong = seen.filter((writer) => writer.side !== side);

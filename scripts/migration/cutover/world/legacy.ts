@@ -2,7 +2,7 @@
 import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
 import { legacyHost, type HostCommands } from "../../../systems/legacy/host";
 import { reachScript, startScript } from "../../../systems/legacy/scripts";
-import { inCheckout } from "../../../systems/legacy/shell";
+import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
 import type { HostProcess } from "../../../systems/legacy/types";
 import type { Legacy, LegacyProcess } from "../world";
 
@@ -15,8 +15,7 @@ export interface LegacyOptions extends HostCommands {
   readonly stopFrontend: string;
   /** The frontend's address on the host itself. */
   readonly frontendUrl: string;
-  /** Runs a script with `sh` on the host and returns the lines it printed. @throws when it ends with another status than 0 */
-  readonly run: (script: string) => Promise<readonly string[]>;
+  readonly run: ScriptRunner;
   readonly wait: (ms: number) => Promise<void>;
 }
 
@@ -27,9 +26,9 @@ export function legacySide({
   frontendUrl,
   wait,
   ...commands
-}: LegacyOptions): Legacy {
+}: LegacyOptions): Legacy & { checkReadiness(): Promise<readonly string[]> } {
   const host = legacyHost(commands, run);
-  const there = (script: string): Promise<readonly string[]> => run(inCheckout(commands.checkout, script));
+  const there = checkoutRunner(run, commands.checkout);
   const answers = async (): Promise<boolean> => (await there(reachScript(frontendUrl))).includes("yes");
   const becomes = async (wanted: boolean): Promise<boolean> => {
     for (let left = FRONTEND_WITHIN_MS / LOOK_EVERY_MS; left > 0; left--) {
@@ -38,7 +37,8 @@ export function legacySide({
     }
     return false;
   };
-  const named = ({ pid, args }: HostProcess): string => `process ${pid} (${args.trim()})`;
+  const named = ({ pid, args, directoryUnknown }: HostProcess): string =>
+    `process ${pid} (${args.trim()}${directoryUnknown ? "; its working directory cannot be seen" : ""})`;
   const frontend = {
     async start(): Promise<void> {
       if (await answers()) return;
@@ -58,6 +58,7 @@ export function legacySide({
     },
   };
   return {
+    checkReadiness: () => host.checkReadiness({ commands: [startFrontend, stopFrontend] }),
     async worker() {
       const { running, ours, strangers } = (await host.inspect()).writers.worker;
       return {

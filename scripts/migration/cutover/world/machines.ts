@@ -1,4 +1,5 @@
 /** The workers of every machine that can run one. */
+import { withoutStartupOutput } from "../../../systems/legacy/shell";
 import type { WorkerProcess, Workers } from "../world";
 import { parseWriters, writersScript } from "./writers";
 
@@ -21,7 +22,7 @@ export async function findWorkers({ machines, exchange }: MachinesOptions): Prom
   const looks = await Promise.all(
     machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {
       try {
-        return parseWriters(await run(script), name);
+        return parseWriters(await withoutStartupOutput(run)(script), name);
       } catch (error) {
         return `${name} (${error instanceof Error ? error.message : String(error)})`;
       }

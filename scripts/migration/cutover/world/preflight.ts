@@ -1,8 +1,8 @@
-/** What a cutover needs beyond the checks of `gvfx doctor`: a Nomad with a leader and every node ready, and a legacy host that answers. */
+/** What a cutover needs beyond the checks of `gvfx doctor`: a Nomad with a leader and every node ready, and proof that its later steps and a rollback can work. */
 import type { NomadApi } from "../../../systems/nomad/api";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Checked } from "../../../health/acceptance/result";
-import type { Legacy } from "../world";
+import type { Legacy, Workers } from "../world";
 import type { ClientNode } from "../../../systems/nomad/schemas";
 
 export interface PreflightOptions {
@@ -10,7 +10,10 @@ export interface PreflightOptions {
   /** Servers that the environment has. */
   readonly servers: number;
   readonly appNodes: readonly string[];
-  readonly legacy: Pick<Legacy, "worker">;
+  readonly legacy: Pick<Legacy, "worker"> & { checkReadiness(): Promise<readonly string[]> };
+  readonly workers: () => Promise<Workers>;
+  /** Of the Consul keys that a cutover and a rollback set, those that the token may not write. */
+  readonly unwritableKeys: () => Promise<readonly string[]>;
   /** Addresses that the exchange allows for the API key, and the one from which legacy trades now; left out where any will do. */
   readonly egress?: { readonly addresses: readonly string[]; readonly legacy: () => Promise<string | undefined> };
   /** Command with which an operator looks at the legacy host. */
@@ -22,6 +25,8 @@ export async function preflightChecks({
   servers,
   appNodes,
   legacy,
+  workers,
+  unwritableKeys,
   egress,
   seeLegacy,
 }: PreflightOptions): Promise<Checked[]> {
@@ -49,6 +54,31 @@ export async function preflightChecks({
         return pass(`${running ?? "no worker runs"}${strangers.length > 0 ? `; besides ${strangers.join(", ")}` : ""}`);
       }, `see: ${seeLegacy}`),
     },
+    {
+      id: "legacy-commands",
+      title: "legacy: its processes can be stopped and started again",
+      outcome: await judged(async () => {
+        const problems = await legacy.checkReadiness();
+        return problems.length === 0
+          ? pass("the login shell finds the programs of legacy.commands")
+          : fail(problems.join("; "), "fix these on the legacy host: a rollback needs them");
+      }, `see: ${seeLegacy}`),
+    },
+    {
+      id: "worker-inspection",
+      title: "every machine shows its workers and their connections",
+      outcome: await judged(async () => judgeInspection(await workers()), `see: ${seeLegacy}`),
+    },
+    {
+      id: "consul-rights",
+      title: "Consul: the token may set the switches",
+      outcome: await judged(async () => {
+        const keys = await unwritableKeys();
+        return keys.length === 0
+          ? pass("worker owner, traffic, sections and evidence")
+          : fail(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
+      }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
+    },
     ...(egress
       ? [
           {
@@ -59,6 +89,19 @@ export async function preflightChecks({
         ]
       : []),
   ];
+}
+
+/** The check for a single worker comes after the legacy worker is stopped: it must be known to work before. */
+function judgeInspection({ seen, hidden }: Workers): Outcome {
+  const blind = seen.filter(({ exchangeSockets }) => exchangeSockets === undefined).map(({ where }) => where);
+  if (hidden.length > 0)
+    return inconclusive(`not every machine could be inspected: ${hidden.join("; ")}`, "fix SSH access to it");
+  if (blind.length > 0)
+    return inconclusive(
+      `the connections of the worker cannot be seen: ${blind.join("; ")}`,
+      "make that machine resolve the exchange's names; on macOS, make `lsof -i` work in an SSH session",
+    );
+  return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");
 }
 
 /** Legacy trades, so the exchange has its address: a list without it is not the exchange's. */

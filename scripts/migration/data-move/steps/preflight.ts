@@ -13,7 +13,8 @@ import { tradesAllTheSame, unreadable } from "./freeze";
 import { foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
 import type { World } from "../world";
 import { TradingImpossible } from "../../../systems/app/trading";
-import { PROGRAMS, WRITERS, type HostStatus } from "../../../systems/legacy/types";
+import { findProcessCommand } from "../../../systems/legacy/processes";
+import { PROGRAMS, WRITERS, describeUnknownConvex, type HostStatus } from "../../../systems/legacy/types";
 
 export const preflight: Step<"preflight"> = {
   id: "preflight",
@@ -23,9 +24,13 @@ export const preflight: Step<"preflight"> = {
   async run(context) {
     const { facts, problems } = await runPreflight(context);
     if (problems.length > 0 || !facts) throw refusal(problems);
+    for (const what of facts.leftBehind ?? []) context.say(describeLeftBehind(what));
     return facts;
   },
 };
+
+export const describeLeftBehind = (what: string): string =>
+  `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
 type Findings = { readonly facts: Facts["preflight"] | undefined; readonly problems: readonly string[] };
 
@@ -63,6 +68,13 @@ export async function runPreflight({
     look("Consul's keys", () => world.keys.owners()),
     look("Consul's evidence", () => world.keys.evidence()),
     look("free space here", () => world.snapshots.freeBytes()),
+    look("the rights of Consul's token", async () => {
+      const keys = await world.keys.unwritable();
+      if (keys.length > 0)
+        problems.push(
+          `Consul's token may not write ${keys.join(", ")}, so the move would stop during the freeze. Fix: set CONSUL_HTTP_TOKEN to a token that may`,
+        );
+    }),
     look("the app's functions", () => world.app.check()),
     look("the new CONVEX_URL", async () => {
       if (!(await world.host.reaches(`${settings.convexUrl}/version`)))
@@ -76,7 +88,12 @@ export async function runPreflight({
       else await foundFromHost({ world, settings }, false);
     }),
   ]);
-  if (host) problems.push(...hostProblems(host, settings));
+  if (host) {
+    const unready = await look("the legacy host's tools", () =>
+      world.host.checkReadiness({ files: settings.envFiles }),
+    );
+    problems.push(...hostProblems(host, settings), ...(unready ?? []));
+  }
   if (files) problems.push(...fileProblems(files, settings));
   const timescale = switchesOn(files?.values ?? {}, host);
   if (host && files) problems.push(...storeProblems(timescale, settings));
@@ -123,6 +140,8 @@ export async function runPreflight({
   }
   const seen = host && files && source && target && evidence;
   if (!seen) return { facts: undefined, problems };
+  const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
+  const leftBehind = database && (await look("the objects of Timescale", () => database.leftBehind()));
   const running = WRITERS.filter((writer) => host.writers[writer].running !== undefined);
   // The database stays where it is unless it is in use.
   const changed = timescale.length > 0 ? [CONVEX_KEY, TIMESCALE_KEY] : [CONVEX_KEY];
@@ -137,6 +156,7 @@ export async function runPreflight({
       variables,
       evidence: { verdict: evidence.verdict ?? null, record: evidence.record ?? null },
       timescale: timescale.length > 0,
+      ...(leftBehind?.length ? { leftBehind } : {}),
     },
     problems,
   };
@@ -182,14 +202,17 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
       problems.push(
         `the pid file of the legacy ${writer} names process ${running.pid}, ` +
           `which is "${running.args}" and not the ${writer}: another program has that pid now, and the move would stop it. ` +
-          `Find the ${writer} (pgrep -af ${PROGRAMS[writer]}), and write its pid into the file; ` +
+          `Find the ${writer} (${findProcessCommand(PROGRAMS[writer])}), and write its pid into the file; ` +
           `or remove the file when it does not run`,
       );
-    for (const { pid, args } of strangers)
+    for (const { pid, args, directoryUnknown } of strangers)
       problems.push(
-        `another ${writer} runs on the legacy host, process ${pid} ("${args}"), which the pid file does not name: ` +
-          `it would go on writing while the data moves; stop it there: kill ${pid}`,
+        directoryUnknown
+          ? `process ${pid} ("${args}") on the legacy host may be another ${writer} of this checkout: the SSH user cannot see its working directory. Fix: stop it for the move`
+          : `another ${writer} runs on the legacy host, process ${pid} ("${args}"), which the pid file does not name: ` +
+              `it would go on writing while the data moves; stop it there: kill ${pid}`,
       );
+    if (running && ours && convexUrl === undefined) problems.push(describeUnknownConvex(writer));
     if (running && convexUrl !== undefined && !isSource(convexUrl, settings))
       problems.push(
         convexUrl === settings.convexUrl

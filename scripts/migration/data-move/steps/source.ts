@@ -4,7 +4,7 @@ import { refusal, type MoveSettings, type StepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
 import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../systems/legacy/variables";
 import type { Owners, World } from "../world";
-import { WRITERS, type HostStatus, type Writer } from "../../../systems/legacy/types";
+import { WRITERS, describeUnknownConvex, type HostStatus, type Writer } from "../../../systems/legacy/types";
 
 const LOOPBACK = ["localhost", "127.0.0.1", "[::1]"];
 
@@ -41,7 +41,7 @@ export async function foundFromHost(
   imported = true,
 ): Promise<void> {
   const { convexUrl } = settings;
-  const look = `See on the legacy host: getent hosts ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Correct the name there, or dataMove.convexUrl`;
+  const look = `See on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Correct the name there, or dataMove.convexUrl`;
   const [here, there] = await Promise.all([
     world.target.imports(),
     world.importsFromHost(convexUrl).catch((error: Error) => {
@@ -173,7 +173,9 @@ export async function writersElsewhere({
   const { writers } = await world.host.inspect();
   return WRITERS.flatMap((writer) => {
     const { running, convexUrl } = writers[writer];
-    return !running || convexUrl === undefined || isSource(convexUrl, settings)
+    if (!running) return [];
+    if (convexUrl === undefined) return [describeUnknownConvex(writer)];
+    return isSource(convexUrl, settings)
       ? []
       : [
           `the legacy ${writer} (process ${running.pid}) writes to ${convexUrl}, which is not legacy's own Convex: ` +

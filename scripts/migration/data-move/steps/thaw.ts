@@ -4,7 +4,7 @@ import { CONVEX_KEY, TIMESCALE_KEY, effectiveValues } from "../../../systems/leg
 import { withAssignmentsOf, withValues } from "../env-file";
 import { evidenceRecord, recordMove } from "../record";
 import { refusal, type Step, type StepContext } from "../step";
-import { WRITERS } from "../../../systems/legacy/types";
+import { WRITERS, describeUnknownConvex } from "../../../systems/legacy/types";
 import { requireExportedRows, stillAsExported } from "./data";
 import { killSwitchAsItWas, requireFrozen, untilHealthy } from "./freeze";
 import { foundFromHost, requireRunning, startWriters } from "./source";
@@ -173,12 +173,13 @@ export const start: Step<"start"> = {
     await requireRunning(world, running);
     const { writers } = await world.host.inspect();
     const values = await newValues(context);
-    const elsewhere = WRITERS.flatMap((writer) => {
+    const elsewhere = WRITERS.filter((writer) => writers[writer].running).flatMap((writer) => {
       const { convexUrl, variables } = writers[writer];
+      if (convexUrl === undefined) return [describeUnknownConvex(writer)];
       const mend = (key: string): string =>
         `another file or its unit sets ${key} too; set it there, name that file in dataMove.envFiles, restart the ${writer}, and take the move up again`;
       return [
-        ...(convexUrl === undefined || convexUrl === settings.convexUrl
+        ...(convexUrl === settings.convexUrl
           ? []
           : [
               `the legacy ${writer} was started and writes to ${convexUrl}, not to ${settings.convexUrl}: ${mend(CONVEX_KEY)}`,

@@ -12,7 +12,7 @@ import type { Variables } from "../../../command/io";
 import type { AppSource } from "../world";
 import { refuseExampleHost } from "../../../systems/example-hosts";
 
-type Pinned = Environment["dataMove"]["app"];
+type Pinned = NonNullable<Environment["dataMove"]["app"]>;
 
 const SETTINGS = "convex.json";
 /** Where functions are when convex.json does not say it. */
@@ -30,13 +30,24 @@ export interface AppSourceOptions {
 
 /** @throws Error when the checkout is none */
 export async function appSource(
-  pinned: Pinned,
+  pinned: Pinned | undefined,
   { checkout, cache, variables, signal }: AppSourceOptions,
 ): Promise<AppSource> {
   const git = gitIn(variables, signal);
   if (checkout !== undefined) return ofCheckout(pinned, resolve(checkout), git);
+  if (pinned === undefined) return UNKNOWN_APP;
   return pinned.from === "folder" ? ofFolder(resolve(pinned.folder), pinned.folder) : ofRepository(pinned, cache, git);
 }
+
+/** Fails only when it is used: an undo needs no functions, and preflight lists this among its other problems. */
+const refuseUnknownApp = (): Promise<never> =>
+  Promise.reject(
+    new Error(
+      "the environment does not say where the app's Convex functions are, and an export does not contain them. " +
+        'Fix: pass --app-source with a checkout of the app, or set dataMove.app = { from: "repository", repository, revision }',
+    ),
+  );
+const UNKNOWN_APP: AppSource = { name: "unknown", check: refuseUnknownApp, place: refuseUnknownApp };
 
 type Git = (args: readonly string[]) => Promise<string>;
 
@@ -67,9 +78,9 @@ function gitIn(variables: Variables, signal: AbortSignal | undefined): Git {
   };
 }
 
-async function ofCheckout(pinned: Pinned, folder: string, git: Git): Promise<AppSource> {
+async function ofCheckout(pinned: Pinned | undefined, folder: string, git: Git): Promise<AppSource> {
   const revision =
-    pinned.from === "repository"
+    pinned?.from === "repository"
       ? pinned.revision
       : await git(["-C", folder, "rev-parse", "HEAD"]).catch((error: Error) => {
           throw new ProblemError(

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { World } from "../world";
-import { FUNCTIONS, inCheckout } from "../../../systems/legacy/shell";
+import { FUNCTIONS, checkoutRunner } from "../../../systems/legacy/shell";
 import { functionUrl } from "../../../systems/convex/functions";
 
 /** The same question as ConvexInstance.imports asks. */
@@ -25,7 +25,7 @@ export interface HostConvexOptions {
 
 export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions): World["importsFromHost"] {
   return async (url) => {
-    const lines = await run(inCheckout(checkout, askScript(url, await adminKey())));
+    const lines = await checkoutRunner(run, checkout)(askScript(url, await adminKey()));
     const word = lines.find((line) => line.startsWith("answer "))?.slice("answer ".length) ?? "";
     const text = Buffer.from(word, "base64").toString("utf8");
     const [body, status] = [text.slice(0, text.lastIndexOf("\n")), text.slice(text.lastIndexOf("\n") + 1)];

@@ -2,6 +2,7 @@
 import type { KvPaths } from "../../../../contracts/kv";
 import { ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
+import { findUnwritableKeys } from "../../key-rights";
 import type { Evidence, Keys } from "../world";
 
 /** As constructs/cutover/evidence.ts names it. */
@@ -26,6 +27,7 @@ export function consulKeys(
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },
+    unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
     // Both or neither: a verdict must not stand beside another move's record.
     setEvidence: ({ verdict, record }) => kv.writeAll(paths.evidence, { [GATE]: verdict, [`${GATE}.record`]: record }),
   };

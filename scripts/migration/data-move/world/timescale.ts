@@ -1,5 +1,5 @@
 /**
- * The app's Postgres, moved by pg_dump and pg_restore on the legacy host,
+ * The app's Postgres, moved by pg_dump and psql on the legacy host,
  * which reaches both databases. Passwords go there by standard input and to the
  * programs by environment.
  */
@@ -7,25 +7,29 @@ import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import type { Side } from "../../../systems/sides";
 import type { Timescale } from "../world";
-import { inCheckout } from "../../../systems/legacy/shell";
-import { inBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
+import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
+import { PSQL, exportConnection, inBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
+import { EXTENSION_TRIGGER, literal, readExtensionObjects } from "./timescale-extension";
 
 type Named = NonNullable<Environment["dataMove"]["timescale"]>;
 const PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
+/** Requests of the platform's API queue behind a statement that waits for a lock. */
+const LOCK_TIMEOUT = "30s";
+const INSTALL_CLIENT = "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
 
 export interface TimescaleOptions {
   readonly named: Named;
   readonly checkout: string;
   /** TIMESCALE_URL of the legacy processes. */
   readonly sourceUrl: () => Promise<string | undefined>;
-  /** TIMESCALE_URL of the platform's. @throws Error when Vault does not give it */
+  /** TIMESCALE_URL of the platform's. @throws Error when the secret store does not give it */
   readonly targetUrl: () => Promise<string>;
   /** Runs a script on the legacy host. */
-  readonly run: (script: string) => Promise<readonly string[]>;
+  readonly run: ScriptRunner;
 }
 
 export function timescale({ named, checkout, sourceUrl, targetUrl, run }: TimescaleOptions): Timescale {
-  const bash = (body: string): Promise<readonly string[]> => run(inBash(checkout, body));
+  const bash = (body: string): Promise<readonly string[]> => checkoutRunner(run, checkout)(inBash(body));
   const source = async (): Promise<string> => libpqVariables((await sourceUrl()) ?? "");
   const target = async (): Promise<string> => libpqVariables(await targetUrl());
   const psql = async (side: Side, sql: string): Promise<readonly string[]> =>
@@ -36,17 +40,71 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       "nomad",
       `SELECT format('DROP TABLE IF EXISTS %I.%I CASCADE', n.nspname, c.relname) FROM ${tables} \\gexec`,
     ));
+  const extensionObjects = () => readExtensionObjects((sql) => psql("legacy", sql), named.schema);
   /** Drops the tables that the copy brings, and only empties the others: a running API creates its tables once, and fails without them. */
-  const makeRoom = async (): Promise<void> => {
+  const makeRoomSql = async (): Promise<string> => {
     const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(literal).join(", ")}]::name[]`;
     const verb = `CASE WHEN c.relname = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
-    await psql(
-      "nomad",
-      `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`,
+    return `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`;
+  };
+  /**
+   * One transaction in the target, whose COMMIT is sent only after every dump has succeeded.
+   * A rehearsal creates the tables without rows, and rolls back.
+   */
+  const transfer = async (mode: "copy" | "rehearsal"): Promise<void> => {
+    const [from, to, makeRoom, { hypertables, views }] = await Promise.all([
+      source(),
+      target(),
+      makeRoomSql(),
+      extensionObjects(),
+    ]);
+    const print = (sql: string): string => `printf '%s\\n' ${quoted(sql)}`;
+    // By table, so the schema itself is left as it is.
+    const dump = [
+      "pg_dump -w --no-owner --no-privileges",
+      `--table=${quoted(`"${named.schema}".*`)}`,
+      ...views.map((name) => `--exclude-table=${quoted(name)}`),
+      ...hypertables.map(({ name }) => `--exclude-table-data=${quoted(name)}`),
+    ].join(" ");
+    const rows = [
+      `${dump} --section=data`,
+      // A query reads all chunks, compressed ones too.
+      ...hypertables.flatMap(({ name, columns }) => [
+        print(`COPY ${name} (${columns}) FROM stdin;`),
+        `${PSQL} -c ${quoted(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
+        print("\\."),
+      ]),
+    ];
+    // Variables of a subshell: arguments of env would be seen in the list of processes.
+    await bash(`(
+${exportConnection(from)}
+${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${makeRoom}`)}
+${dump} --section=pre-data
+${mode === "copy" ? rows.join("\n") : ""}
+${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(EXTENSION_TRIGGER)}
+${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
+) </dev/null | (${exportConnection(to)}; exec ${PSQL} >/dev/null)`);
+  };
+  const rehearse = async (): Promise<string[]> => {
+    const [[client], ...servers] = await Promise.all([
+      bash("pg_dump --version"),
+      ...(["legacy", "nomad"] as const).map((side) => psql(side, "SHOW server_version")),
+    ]);
+    // It also dumps the target, which is the way to undo a move.
+    const needed = Math.max(...servers.map(([version]) => majorVersion(version)));
+    if (!(majorVersion(client) >= needed))
+      return [`the legacy host has ${client}, which cannot dump a server of version ${needed}. Fix: ${INSTALL_CLIENT}`];
+    return transfer("rehearsal").then(
+      () => [],
+      (error: Error) => [
+        `the schema ${named.schema} of TIMESCALE_URL cannot be created in the platform's database (${error.message}), so the copy would fail during the freeze. ` +
+          `Fix: check dataMove.timescale.schema, and create in the platform's database what the error names`,
+      ],
     );
   };
   return {
     targetUrl,
+    leftBehind: async () => (await extensionObjects()).leftBehind,
     async check(replace) {
       const problems: string[] = [];
       const url = await sourceUrl();
@@ -59,17 +117,15 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
             `and the environment names ${wanted} (dataMove.timescale): another database would be moved than the one in use; ` +
             `correct the one that is wrong`,
         ];
-      const missing = await run(
-        inCheckout(
-          checkout,
-          `for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
-        ),
+      const missing = await bash(
+        `for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
       );
       if (missing.length > 0)
         return [
-          `${missing.join(" and ")} ${missing.length > 1 ? "are" : "is"} not on the legacy host, ` +
-            `by which the database of TIMESCALE_URL is moved; install postgresql-client there, of the newer server's version`,
+          `the login shell on the legacy host does not find ${missing.join(" and ")}, which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT}`,
         ];
+      // Outside `ask`: a secret that cannot be read is not a database that cannot be reached.
+      await targetUrl();
       const ask = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {
           problems.push(
@@ -78,15 +134,14 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
           );
           return [];
         });
-      const hypertables = await ask(
+      const unreadable = await ask(
         "legacy",
-        "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'",
+        `SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${literal(named.schema)} AND c.relkind IN ('r', 'p', 'S') AND NOT has_table_privilege(c.oid, 'SELECT') ORDER BY 1`,
         "database of TIMESCALE_URL",
       );
-      if (hypertables.length > 0)
+      if (unreadable.length > 0)
         problems.push(
-          "the database of TIMESCALE_URL has the extension timescaledb, which the platform's Postgres has not: " +
-            "its hypertables cannot be restored there; move them to plain tables first",
+          `the user of TIMESCALE_URL may not read ${unreadable.join(", ")}, so the copy would fail. Fix: GRANT SELECT on them to that user`,
         );
       // The platform's app makes its tables when it starts: empty ones are in nobody's way.
       const there = await ask(
@@ -94,20 +149,14 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
         `SELECT format('SELECT %L WHERE EXISTS (SELECT FROM %I.%I)', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
         "platform's database",
       );
+      if (problems.length === 0) problems.push(...(await rehearse()));
       if (there.length > 0 && !replace)
         problems.push(
           `the schema ${named.schema} of the platform's database has rows already (${there.slice(0, 3).join(", ")}${there.length > 3 ? `, ${there.length - 3} more tables` : ""}), which the copy would replace. If they may go (they are kept in a file on the legacy host first): --replace-everything`,
         );
       return problems;
     },
-    async copy() {
-      const [from, to] = await Promise.all([source(), target()]);
-      // A copy that broke off is in one transaction, and one that was done is done again.
-      await makeRoom();
-      // Variables of a subshell: arguments of env would be seen in the list of processes. By table, so the schema itself is left as it is.
-      await bash(`(export ${from}; exec pg_dump --format=custom --table=${quoted(`"${named.schema}".*`)} --no-owner --no-privileges) |
-  (export ${to}; exec pg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE")`);
-    },
+    copy: () => transfer("copy"),
     async fingerprint(side) {
       const lines = await psql(
         side,
@@ -121,7 +170,7 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       );
     },
     async keep(name) {
-      const file = `${checkout}/${name}`;
+      const file = `./${name}`;
       // Read back before it counts: it is about to be all that there is.
       await bash(`umask 077
 export ${await target()}
@@ -129,14 +178,14 @@ pg_dump --format=custom --table=${quoted(`"${named.schema}".*`)} --no-owner --no
 pg_restore --list ${quoted(`${file}.part`)} >/dev/null
 sync
 mv -f ${quoted(`${file}.part`)} ${quoted(file)}`);
-      return file;
+      return `${checkout}/${name}`;
     },
     bringBack: async (name) =>
       void (await bash(
-        `export ${await target()}\npg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE" ${quoted(`${checkout}/${name}`)}`,
+        `export ${await target()}\npg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE" ${quoted(`./${name}`)}`,
       )),
     clear,
   };
 }
 
-const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+const majorVersion = (text = ""): number => Number(/\d+/.exec(text)?.[0]);

@@ -1,0 +1,131 @@
+/** The legacy scripts on their Linux and their macOS path. On Linux, macOS is the lab's doubles of uname and ps, with the real lsof and zsh. */
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { Duration } from "../../contracts/units";
+import { parseWriters, writersScript } from "../../scripts/migration/cutover/world/writers";
+import { legacyHost } from "../../scripts/systems/legacy/host";
+
+const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
+const has = (program: string): boolean => spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
+const isMac = process.platform === "darwin";
+
+const SYSTEMS = [
+  { name: "Linux", runs: !isMac, shell: "bash", path: [], profile: ".bash_profile" },
+  { name: "macOS", runs: has("zsh") && has("lsof"), shell: "zsh", path: isMac ? [] : [DOUBLES], profile: ".zshrc" },
+];
+
+for (const { name, runs, shell, path, profile } of SYSTEMS)
+  (runs ? describe : describe.skip)(name, () => {
+    let home: string;
+    const children: ChildProcess[] = [];
+    const write = (file: string, text: string): void => writeFileSync(join(home, file), text, { mode: 0o755 });
+
+    /** As sshd runs it: by the user's shell, in the home directory, with the system's PATH. */
+    const run = async (script: string): Promise<string[]> => {
+      const env = { HOME: home, SHELL: shell, PATH: [join(home, "planted"), ...path, "/usr/bin", "/bin"].join(":") };
+      const { status, stdout, stderr } = spawnSync(shell, ["-c", "sh -s"], {
+        input: script,
+        cwd: home,
+        env,
+        encoding: "utf8",
+      });
+      if (status !== 0) throw new Error(stderr);
+      return stdout.split("\n");
+    };
+    const host = (worker = "./start.sh") =>
+      legacyHost(
+        {
+          checkout: "link",
+          pidFiles: { worker: "worker.pid", api: "api.pid" },
+          stop: { worker: undefined, api: undefined },
+          start: { worker, api: "true" },
+          grace: Duration.seconds(30),
+        },
+        run,
+      );
+
+    beforeEach(() => {
+      home = mkdtempSync(join(tmpdir(), "gvfx-systems-"));
+      for (const folder of ["the äpp/jobs", "tools", "planted"]) mkdirSync(join(home, folder), { recursive: true });
+      symlinkSync("the äpp", join(home, "link"));
+      symlinkSync(process.execPath, join(home, "tools/bun"));
+      write(".zshenv", "printf noise");
+      write(profile, 'echo noise; read -r answer; export PATH="$HOME/tools:$PATH"; cd /');
+      write(
+        "link/jobs/worker.ts",
+        `const port = process.argv[2]; if (port) require("node:net").connect(port, "127.0.0.1"); setTimeout(() => {}, 120000);`,
+      );
+      write(
+        "link/start.sh",
+        `#!/bin/sh\nexport CONVEX_URL=http://old:1 TIMESCALE_URL='postgres://a:p w@b/c?x=y'\nnohup bun jobs/worker.ts >log 2>&1 &\necho $! >worker.pid\n`,
+      );
+    });
+    afterEach(() => {
+      for (const child of children.splice(0)) child.kill("SIGKILL");
+      const pidFile = join(home, "link/worker.pid");
+      if (existsSync(pidFile)) spawnSync("kill", ["-KILL", readFileSync(pidFile, "utf8").trim()]);
+      rmSync(home, { recursive: true });
+    });
+    const startByHand = (cwd: string, ...args: string[]): number => {
+      children.push(spawn(join(home, "tools/bun"), args, { cwd: join(home, cwd), stdio: "ignore" }));
+      return children.at(-1)!.pid!;
+    };
+
+    test("a worker starts with the login shell's PATH, shows its variables and its strays, and ends at SIGTERM", async () => {
+      await host().start(["worker"]);
+      const stray = startByHand("link", "jobs/worker.ts");
+      startByHand("tools", "../link/jobs/worker.ts");
+      expect((await host().inspect()).writers.worker).toMatchObject({
+        ours: true,
+        convexUrl: "http://old:1",
+        variables: { TIMESCALE_URL: "postgres://a:p w@b/c?x=y" },
+        strangers: [{ pid: stray }],
+      });
+      expect(await host().checkReadiness({ files: ["start.sh", "none"] })).toEqual([]);
+      const began = Date.now();
+      await host().stop("worker");
+      expect(Date.now() - began).toBeLessThan(30_000);
+      expect((await host().inspect()).writers.worker.running).toBeUndefined();
+    });
+
+    test("a worker's connections to the exchange are counted", async () => {
+      const exchange = createServer((socket) => socket.on("error", () => undefined).unref()).listen(0, "127.0.0.1");
+      await once(exchange, "listening");
+      const pid = startByHand("link", "jobs/worker.ts", String((exchange.address() as AddressInfo).port));
+      await once(exchange, "connection");
+      exchange.close();
+      const count = async (...hosts: string[]) => {
+        const lines = await run(`echo\n${writersScript(hosts)}`);
+        const own = lines.filter((line) => !line.startsWith("worker") || line.startsWith(`worker ${pid} `));
+        return parseWriters(own, "here").map(({ exchangeSockets }) => exchangeSockets);
+      };
+      expect([await count("localhost"), await count("127.0.0.2"), await count()]).toEqual([[1], [0], [undefined]]);
+    });
+
+    test("planted: what a restart needs is missing", async () => {
+      await host().start(["worker"]);
+      write(profile, "");
+      expect(await host("./gone.sh && no-such-program 'a; b'").checkReadiness({})).toEqual([
+        expect.stringContaining("needs ./gone.sh"),
+        expect.stringContaining("needs no-such-program"),
+        expect.stringContaining("run on bun"),
+      ]);
+    });
+
+    test("planted: without sight of working directories, a possible stray is reported and readiness fails", async () => {
+      for (const tool of ["lsof", "readlink"]) write(`planted/${tool}`, "#!/bin/sh\nexit 1");
+      const stray = startByHand("link", "jobs/worker.ts");
+      const { strangers } = (await host().inspect()).writers.worker;
+      expect(strangers).toContainEqual(expect.objectContaining({ pid: stray, directoryUnknown: true }));
+      expect(await host().checkReadiness({})).toEqual([expect.stringContaining("lsof")]);
+    });
+
+    test("planted: startup files that end the shell do not pass for a start", async () => {
+      for (const file of [".zprofile", profile]) write(file, "exit 0");
+      await expect(host().start(["worker"])).rejects.toThrow(/ran no command/);
+    });
+  });

@@ -1,0 +1,21 @@
+import { findUnwritableKeys } from "../../scripts/migration/key-rights";
+import { UnexpectedResponse } from "../../scripts/systems/http";
+import { programsOf } from "../../scripts/systems/legacy/readiness";
+
+test.each([
+  ["systemctl --user start gvfx-worker", ["systemctl"]],
+  ["A=1 nohup bun run 'x; y' >log 2>&1 & echo $! >pid", ["bun", "echo"]],
+  ["cd frontend && ./start.sh && ~/bin/notify", ["cd", "~/bin/notify"]],
+  ["set -a; . ./env; tool-of-that-file", ["set"]],
+  ["bash -c 'command -v lsof >/dev/null || { echo no; exit 1; }'", ["lsof", "bash"]],
+  ['"$HOME/bin/start" now', []],
+])("the programs of %s", (command, programs) => expect(programsOf(command)).toEqual(programs));
+
+test("a key is unwritable when Consul denies it, and unknown when Consul fails", async () => {
+  const kv = {
+    compareAndSet: (key: string): Promise<boolean> =>
+      key === "open" ? Promise.resolve(false) : Promise.reject(new UnexpectedResponse(Number(key), "Consul")),
+  };
+  expect(await findUnwritableKeys(kv, ["open", "403"])).toEqual(["403"]);
+  await expect(findUnwritableKeys(kv, ["500"])).rejects.toThrow("500");
+});

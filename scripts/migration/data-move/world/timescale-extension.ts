@@ -1,0 +1,66 @@
+/** What the Timescale extension adds to a database, and what becomes of it in a Postgres without the extension. */
+
+export interface ExtensionObjects {
+  /** Their rows are in chunks of another schema, which pg_dump would leave out. */
+  readonly hypertables: readonly { readonly name: string; readonly columns: string }[];
+  /** Continuous aggregates, and views that need one or a function of the extension. */
+  readonly views: readonly string[];
+  /** All that is not copied, a phrase each. */
+  readonly leftBehind: readonly string[];
+}
+
+/** pg_dump's lines for the extension's own triggers on a hypertable, as an extended regular expression. */
+export const EXTENSION_TRIGGER = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
+
+export const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+
+/** Names are qualified and quoted. @param query of the source database */
+export async function readExtensionObjects(
+  query: (sql: string) => Promise<readonly string[]>,
+  schema: string,
+): Promise<ExtensionObjects> {
+  if ((await query("SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")).length === 0)
+    return { hypertables: [], views: [], leftBehind: [] };
+  const rows = (await query(objectsSql(literal(schema)))).map((line) => JSON.parse(line) as [string, string, string]);
+  const named = (...kinds: string[]) => rows.filter(([kind]) => kinds.includes(kind));
+  return {
+    hypertables: named("hypertable").map(([, name, columns]) => ({ name, columns })),
+    views: named("continuous aggregate", "view").map(([, name]) => name),
+    leftBehind: rows.filter(([kind]) => kind !== "hypertable").map((row) => row.filter(Boolean).join(" ")),
+  };
+}
+
+/** Jobs below 1000 are the extension's own, such as telemetry. */
+const objectsSql = (schema: string): string => `
+WITH RECURSIVE aggregates AS (
+  SELECT format('%I.%I', view_schema, view_name)::regclass::oid AS oid FROM timescaledb_information.continuous_aggregates
+), uses AS (
+  SELECT r.ev_class AS view, d.refclassid, d.refobjid
+  FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
+), bound AS (
+  SELECT oid FROM aggregates
+  UNION
+  SELECT u.view FROM uses u
+  JOIN pg_depend member ON (member.classid, member.objid, member.deptype) = (u.refclassid, u.refobjid, 'e')
+  JOIN pg_extension e ON e.oid = member.refobjid AND e.extname LIKE 'timescaledb%'
+  UNION
+  SELECT u.view FROM uses u JOIN bound b ON u.refclassid = 'pg_class'::regclass AND u.refobjid = b.oid
+), objects (kind, name, detail) AS (
+  SELECT CASE WHEN c.oid IN (SELECT oid FROM aggregates) THEN 'continuous aggregate' ELSE 'view' END,
+    format('%I.%I', n.nspname, c.relname), ''
+  FROM bound JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE n.nspname = ${schema} OR c.oid IN (SELECT oid FROM aggregates)
+  UNION ALL
+  SELECT 'hypertable', format('%I.%I', hypertable_schema, hypertable_name), (
+    SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) FROM pg_attribute
+    WHERE attrelid = format('%I.%I', hypertable_schema, hypertable_name)::regclass
+      AND attnum > 0 AND NOT attisdropped AND attgenerated = '')
+  FROM timescaledb_information.hypertables WHERE hypertable_schema = ${schema}
+  UNION ALL
+  SELECT 'hypertable of another schema', format('%I.%I', hypertable_schema, hypertable_name), ''
+  FROM timescaledb_information.hypertables WHERE hypertable_schema <> ${schema} AND hypertable_schema NOT LIKE '\\_timescaledb%'
+  UNION ALL
+  SELECT 'job', proc_name::text, concat_ws(' ', 'on ' || hypertable_name, config::text)
+  FROM timescaledb_information.jobs WHERE job_id >= 1000
+)
+SELECT json_build_array(kind, name, detail) FROM objects ORDER BY kind, name, detail`;

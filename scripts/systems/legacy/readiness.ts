@@ -1,0 +1,114 @@
+/** Proves, without changing anything, that the legacy host can do what a data move or a cutover asks of it later. */
+import { quoted } from "../../../contracts/shell";
+import { PROCESS_FUNCTIONS } from "./processes";
+import { LOGIN_ENVIRONMENT, type ScriptRunner } from "./shell";
+import { WRITERS, type HostStatus } from "./types";
+
+export interface Needs {
+  /** Values of `legacy.commands` that will be run. */
+  readonly commands: readonly string[];
+  /** Files of the checkout that will be replaced, where they exist. */
+  readonly files: readonly string[];
+}
+
+interface Probe {
+  /** Shell text that ends with 0 when all is well. */
+  readonly test: string;
+  readonly problem: string;
+}
+
+/** @param run runs a script in the checkout @returns a sentence for each problem */
+export async function findReadinessProblems(run: ScriptRunner, status: HostStatus, needs: Needs): Promise<string[]> {
+  const commands = [...new Set(needs.commands)];
+  const inSession = [...inspectionProbes(status), ...needs.files.map(fileProbe)];
+  const inLogin = [...commands.flatMap(commandProbes), ...runtimeProbes(status, commands)];
+  const probes = [...inSession, ...inLogin];
+  const tests = (some: readonly Probe[]): string =>
+    some
+      .map((probe) => `if (${probe.test}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`)
+      .join("\n");
+  const lines = await run(
+    `(\n${PROCESS_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT}\nload_login_environment\n${tests(inLogin)}`,
+  );
+  return probes.filter((_, index) => !lines.includes(`ok ${index}`)).map(({ problem }) => problem);
+}
+
+function inspectionProbes({ writers }: HostStatus): Probe[] {
+  const running = WRITERS.flatMap((writer) =>
+    writers[writer].ours ? [[writer, writers[writer].running!.pid] as const] : [],
+  );
+  return [
+    ...["bash", "curl", "mktemp"].map((tool) => ({
+      test: `command -v ${tool}`,
+      problem: `${tool} is not on the PATH of an SSH session on the legacy host. Fix: install it`,
+    })),
+    {
+      test: '[ "$(printf x | sum | wc -c)" -eq 65 ] && [ "$(field x | base64 --decode)" = x ]',
+      problem:
+        "the legacy host cannot hash or decode a file, so no env file could be replaced. Fix: install base64, and sha256sum or shasum",
+    },
+    {
+      test: "directory_of $$ && peers_of $$",
+      problem:
+        "the legacy host does not show a process's working directory and connections, so a stray worker would go unnoticed. " +
+        "Fix: on macOS make `lsof -p $$` work in an SSH session; on Linux mount /proc",
+    },
+    ...running.map(([writer, pid]) => ({
+      test: `kill -0 ${pid}`,
+      problem: `the SSH user may not signal the legacy ${writer} (process ${pid}), so it could not be stopped. Fix: set legacy.host.ssh.user to the user that it runs as`,
+    })),
+  ];
+}
+
+const fileProbe = (path: string): Probe => ({
+  test: `file=$(target_of ${quoted(path)}); [ ! -e "$file" ] || { [ -w "$file" ] && [ -w "$(dirname "$file")" ] && [ -w "$(dirname ${quoted(path)})" ]; }`,
+  problem: `the SSH user may not replace ${path} in the legacy checkout. Fix: make the file and its directory writable for that user`,
+});
+
+const isExecutable = (program: string): string =>
+  program.includes("/") ? `[ -f ${program} ] && [ -x ${program} ]` : `bash -c 'command -v ${program}'`;
+
+function commandProbes(command: string): Probe[] {
+  const unit = /^systemctl ((?:--user )?)(?:start|stop) ([\w@.-]+)$/.exec(command);
+  return [
+    {
+      test: `bash -n -c ${quoted(command)}`,
+      problem: `bash on the legacy host cannot parse "${command}". Fix: correct it in legacy.commands`,
+    },
+    ...programsOf(command).map((program) => ({
+      test: isExecutable(program),
+      problem: `"${command}" needs ${program}, which the login shell on the legacy host does not find or may not execute. Fix: install it, add it to that shell's PATH, or correct legacy.commands`,
+    })),
+    ...(unit
+      ? [
+          {
+            test: `! command -v systemctl || systemctl ${unit[1]}cat ${unit[2]}`,
+            problem: `"${command}" names a unit that systemd on the legacy host does not know. Fix: create it, or correct legacy.commands`,
+          },
+        ]
+      : []),
+  ];
+}
+
+/** A script that started a writer as plain `bun` needs it on the PATH again. A service manager has a PATH of its own. */
+function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
+  if (!commands.flatMap(programsOf).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
+  const runtimes = WRITERS.flatMap((writer) => /^(bun|node)(?= )/.exec(writers[writer].running?.args ?? "")?.[0] ?? []);
+  return [...new Set(runtimes)].map((runtime) => ({
+    test: isExecutable(runtime),
+    problem: `the legacy processes run on ${runtime}, which the login shell on the legacy host does not find, so they could not be started again. Fix: add it to PATH in that shell's startup files`,
+  }));
+}
+
+/** The programs that a command line names literally, up to the first step that changes how they are found. */
+export function programsOf(command: string): string[] {
+  // A command may also say itself what it requires, even inside quotes.
+  const programs = [...command.matchAll(/command -v ([\w-]+) >\/dev\/null \|\| \{ echo/g)].map(([, name]) => name);
+  for (const part of command.replace(/\\.|'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\d?>&\d?|&>/g, "?").split(/[;&|\n]+/)) {
+    if (/^[\s({]*(\.|source|for|case)\s|\bPATH=/.test(part)) break;
+    const program = part.split(/[\s()]+/).find((word) => !/^(|\{|\w+=.*|nohup|exec|env)$/.test(word)) ?? "";
+    const isRelative = /^[^~/].*\//.test(program);
+    if (/^[\w.~/][\w./+-]*$/.test(program) && !(isRelative && programs.includes("cd"))) programs.push(program);
+  }
+  return [...new Set(programs)];
+}
