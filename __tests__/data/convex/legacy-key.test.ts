@@ -9,7 +9,11 @@ beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx it's "))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
 const run = (script: string, variables: Record<string, string> = {}) =>
-  execFileSync("sh", ["-s"], { input: script, env: { PATH: process.env.PATH, ...variables }, encoding: "utf8" });
+  execFileSync("sh", ["-s"], {
+    input: script,
+    env: { PATH: process.env.PATH, HOME: folder, SHELL: "/bin/sh", ...variables },
+    encoding: "utf8",
+  });
 
 test("the command runs in a checkout of any name, with nothing to read", () => {
   writeFileSync(join(folder, "key.sh"), 'cat; printf "%s\\n" "legacy|01 of $1"');
@@ -20,6 +24,7 @@ test("as root by sudo, it runs as who logged in", () => {
   mkdirSync(join(folder, "bin"));
   writeFileSync(join(folder, "bin", "sudo"), '#!/bin/sh\necho "sudo $1 $2 $3 $4"; shift 4; exec "$@"');
   chmodSync(join(folder, "bin", "sudo"), 0o755);
+  writeFileSync(join(folder, "bin", "id"), "#!/bin/sh\necho 0", { mode: 0o755 });
   expect(
     run(asLoginUser(folder, "echo here"), { PATH: `${join(folder, "bin")}:${process.env.PATH}`, SUDO_USER: "trader" }),
   ).toBe("sudo -n -H -u trader\nhere\n");
