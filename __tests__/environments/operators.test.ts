@@ -1,10 +1,11 @@
 /** production.ts and staging.ts as they are: the one test that an operator's edit of them can turn red. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { documentationValues } from "../../environments/documentation";
+import { readEnvironmentFile } from "../../environments/from-file";
 import { loadEnvironment } from "../../environments/load";
-import { production } from "../../environments/production";
+import type { EnvironmentFile } from "../../environments/schema";
 import { digestOf, isShippedExample } from "../../environments/shipped";
 import { readSynthesized } from "../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../synth";
@@ -21,10 +22,8 @@ test.each(["production", "staging"])("%s makes four stacks that keep every rule"
 });
 
 test("production.ts is recognized as the shipped example, unless its machines were filled in", () => {
+  const production = readEnvironmentFile(resolve("environments/production.ts")) as EnvironmentFile;
   const filledIn = !documentationValues(production).some(({ path }) => path.startsWith("nodes"));
-  // On a failure after a change of the example, put this digest into environments/shipped.ts.
-  expect({ digest: digestOf(production), shipped: isShippedExample("production", production) }).toEqual({
-    digest: expect.any(String),
-    shipped: !filledIn,
-  });
+  const fix = `after a change of the shipped example, put ${digestOf(production)} into environments/shipped.ts`;
+  expect({ shipped: isShippedExample("production", production), fix }).toEqual({ shipped: !filledIn, fix });
 });

@@ -1,0 +1,265 @@
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { production as example } from "../../../environments/example";
+import { checkLocalFile } from "../../../environments/load";
+import { readEnvironmentFile } from "../../../environments/from-file";
+import type { Environment } from "../../../environments/schema";
+import { initCommand, type InitDependencies } from "../../../scripts/deploy/init/command";
+import { QUESTIONS } from "../../../scripts/deploy/init/questions";
+import { fingerprint } from "../../../scripts/systems/ssh";
+import { synthesize } from "../../../synth";
+import { parsed } from "../../command/parsed";
+import { expectTranscript, type Said } from "../../command/transcript";
+import {
+  CHECKSUM,
+  consulAnswers,
+  existingMachines,
+  hostKey,
+  nomadAnswers,
+  sourcesFor,
+  TOKEN,
+  write,
+  type Machine,
+} from "./machines";
+
+const root = process.cwd();
+const FILE = "gvfx.production.ts";
+const MACHINES = "--nodes one,two --witness three --legacy laptop --ssh-user deploy --registry ghcr.io/gold".split(" ");
+const ALL = [...MACHINES, "--accept-host-keys", "--adopt-nomad"];
+let folder: string;
+let checkout: string;
+let machines: Machine[];
+let logins: string[];
+
+beforeEach(() => {
+  folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-init-")));
+  checkout = join(folder, "home", "My Code", "tv-goldviewfx");
+  write(join(checkout, "scripts", "daemonize-backend.sh"), "");
+  mkdirSync(join(folder, "work"));
+  process.chdir(join(folder, "work"));
+  machines = existingMachines();
+  logins = [];
+});
+afterEach(() => {
+  process.chdir(root);
+  rmSync(folder, { recursive: true });
+});
+
+async function init(args: readonly string[], more: InitDependencies = {}): Promise<Said & { complained: string }> {
+  const [written, complained]: string[][] = [[], []];
+  const logError = (text: string): void => void complained.push(text);
+  const command = initCommand({
+    ...sourcesFor(machines, join(folder, "home"), logins),
+    variables: { CONSUL_HTTP_TOKEN: TOKEN, USER: "trader" },
+    write: (text) => written.push(text),
+    logError,
+    // As at a closed terminal, also when the tests run in an open one.
+    prompt: async () => "",
+    ...more,
+  });
+  await parsed(command, args, logError);
+  const status = process.exitCode ?? 0;
+  process.exitCode = undefined;
+  return { written: written.join("\n"), complained: complained.join("\n"), status };
+}
+
+async function initialized(
+  args: readonly string[],
+  more?: InitDependencies,
+  name = "production",
+): Promise<Environment> {
+  expect(await init(args, more)).toMatchObject({ status: 0 });
+  return checkLocalFile(name, readEnvironmentFile(join(folder, "work", `gvfx.${name}.ts`)));
+}
+
+async function expectRefused(scene: string, args: readonly string[], more?: InitDependencies): Promise<void> {
+  const said = await init(args, more);
+  expect(said.status).toBe(1);
+  expect(existsSync(FILE)).toBe(false);
+  const hostKeys = [/^2> Host keys\.[^]*?laptop .*\n/gm, "2> ‹host keys›\n"] as const;
+  expectTranscript("init", args, said, [[folder, ""], hostKeys], scene);
+}
+
+test("three existing machines become an environment that synthesizes", async () => {
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: checkout, encoding: "utf8" }).trim();
+  git("init", "-q");
+  git(
+    "-c",
+    "user.name=t",
+    "-c",
+    "user.email=t@gold.test",
+    "-c",
+    "commit.gpgsign=false",
+    "commit",
+    "-qm.",
+    "--allow-empty",
+  );
+  git("remote", "add", "origin", "https://me:git-secret@git.gold.test/app.git");
+  write(
+    join(checkout, "backend", ".env"),
+    'TIMESCALE_URL="postgres://u:db@secret@localhost:5433/gold?sslmode=disable"\r\n',
+  );
+
+  const said = await init(ALL);
+  expectTranscript("init", ALL, said, [[folder, ""]]);
+  const source = readFileSync(FILE, "utf8");
+  expect(source + said.written + said.complained).not.toMatch(new RegExp(`[-@]secret|${TOKEN}`));
+  expect(source.split("\n").length).toBeLessThanOrEqual(90);
+  const env = checkLocalFile("production", readEnvironmentFile(join(folder, "work", FILE)));
+  expect(env).toMatchObject({
+    versions: { nomad: { version: "2.0.5", sha256: CHECKSUM }, consul: { version: "1.20.6", sha256: CHECKSUM } },
+    nodes: [
+      {
+        name: "box-one",
+        tailnetName: "one.tail1234.ts.net",
+        ssh: { user: "deploy", hostKey: hostKey("ecdsa-sha2-nistp256", "one") },
+      },
+      { name: "box-two", tailnetAddress: "100.80.0.2" },
+    ],
+    witness: { name: "box-three", tailnetName: "three.tail1234.ts.net", tailnetAddress: "100.80.0.3" },
+    vultr: { enabled: false },
+    tailnet: { operators: ["operator@gold.test"], tags: { server: "tag:nomad-server" }, legacyIdentity: "user" },
+    consul: {
+      address: "http://100.80.0.1:8500",
+      servers: ["100.80.0.1", "100.80.0.2", "100.80.0.3"],
+      datacenter: "home",
+      domain: "consul",
+    },
+    nomad: { region: "eu", datacenter: "home", dataDir: "/opt/nomad/data", adopt: { clients: ["100.80.0.4"] } },
+    images: { registry: { host: "ghcr.io" }, backend: "ghcr.io/gold/tv-goldviewfx-backend" },
+    backend: { folder: ".gvfx/state/production" },
+    legacy: { checkout, host: { ssh: { user: "trader", hostKey: hostKey("ssh-ed25519", "laptop") } } },
+    dataMove: {
+      app: { repository: "https://git.gold.test/app.git", revision: git("rev-parse", "HEAD") },
+      timescale: { host: "localhost", port: 5433, database: "gold" },
+    },
+  });
+  expect(env.vault).toBeUndefined();
+  synthesize(env, join(folder, "out"));
+  expect(existsSync(join(folder, "out", "stacks", "app", "cdk.tf.json"))).toBe(true);
+});
+
+test("there are at most ten questions, and a terminal can answer them in place of flags", async () => {
+  expect(Object.keys(QUESTIONS).length).toBeLessThanOrEqual(10);
+  const answers = ["root@one:2222, two", "three", "laptop", "deploy", "100.80.0.9:5000", "y", "yes"];
+  const env = await initialized([], { prompt: async () => answers.shift()! });
+  expect(answers).toEqual([]);
+  expect(env.nodes.map(({ ssh }) => `${ssh.user}:${ssh.port}`)).toEqual(["root:2222", "deploy:22"]);
+  expect(env.nomad.adopt).toBeDefined();
+});
+
+describe("host keys", () => {
+  const shown = (): string[] => machines.map(({ name, keyTypes }) => fingerprint(hostKey(keyTypes.at(-1)!, name)));
+
+  test("without confirmation there is no login", async () => {
+    await expectRefused("host keys that are not confirmed", MACHINES);
+    expect(logins).toEqual([]);
+  });
+
+  test("one other key prevents every login", async () => {
+    await expectRefused("another host key", [...MACHINES, "--host-keys", shown().slice(1).join(",")]);
+    expect(logins).toEqual([]);
+  });
+
+  test("RSA comes before Ed25519, as for Terraform", async () => {
+    machines[0].keyTypes = ["ssh-ed25519", "ssh-rsa"];
+    const env = await initialized([...MACHINES, "--adopt-nomad", "--host-keys", shown().join(",")]);
+    expect(env.nodes[0].ssh.hostKey).toBe(hostKey("ssh-rsa", "one"));
+  });
+});
+
+test.each<[string, () => unknown, string[]?, InitDependencies?]>([
+  ["Nomad without consent", () => undefined, [...MACHINES, "--accept-host-keys"]],
+  ["an unknown machine", () => undefined, [...ALL, "--witness", "four"]],
+  ["one machine twice", () => undefined, [...ALL, "--witness", "100.80.0.1"]],
+  ["a laptop without Remote Login", () => (machines[3].keyTypes = [])],
+  ["two architectures", () => (machines[2].architecture = "aarch64")],
+  ["two data directories", () => Object.assign(machines[1].answers, nomadAnswers("2.0.5", "/srv/nomad"))],
+  [
+    "an agent that does not answer",
+    () => Object.assign(machines[2], { answers: {}, processes: ["/usr/bin/consul agent -server"] }),
+  ],
+  ["no Consul token", () => undefined, ALL, { variables: { USER: "trader" } }],
+  ["no checksum", () => undefined, ALL, { download: async () => "<html>Sign in</html>" }],
+  ["a misspelt field", () => undefined, [...ALL, "--set", "replicas.apii=1"]],
+  ["a folder that is no checkout", () => undefined, [...ALL, "--legacy-checkout", "~/My Code"]],
+])("%s: nothing is written", async (scene, arrange, args = ALL, more = {}) => {
+  arrange();
+  await expectRefused(scene, args, more);
+});
+
+test("an existing file is kept, and no machine is contacted", async () => {
+  writeFileSync(FILE, "mine");
+  expect(await init(ALL)).toMatchObject({ status: 1 });
+  expect([readFileSync(FILE, "utf8"), logins]).toEqual(["mine", []]);
+});
+
+test("a file that appears meanwhile is kept", async () => {
+  const prompt = async (): Promise<string> => (writeFileSync(FILE, "mine"), "y");
+  expect((await init([...MACHINES, "--accept-host-keys"], { prompt })).status).not.toBe(0);
+  expect(readFileSync(FILE, "utf8")).toBe("mine");
+});
+
+test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing", async () => {
+  const server = "100.80.0.5";
+  machines.push({ ...machines[0], name: "consul", address: server });
+  const tls = { HTTPSPort: 8501, AutoEncryptAllowTLS: true };
+  for (const machine of machines)
+    Object.assign(machine, {
+      architecture: "aarch64",
+      answers: consulAnswers(`https://${server}:8501`, "c", server, [server], tls),
+    });
+  const { pem } = (example.lease.fallback as { authority: { pem: string } }).authority;
+  const own = pem.replace("MIIB", "MIIC");
+  const env = await initialized([...ALL, "--consul-servers", "consul", "--releases", "https://mirror.gold.test/hc/"], {
+    variables: { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_CACERT: "ca.pem" },
+    readFile: () => own.replaceAll("\n", "\r\n"),
+  });
+  expect(env).toMatchObject({
+    nodes: [{ name: "one" }, { name: "two" }],
+    consul: { address: `https://${server}:8501`, servers: [server], autoEncrypt: true },
+    lease: { fallback: { authority: { pem: own } } },
+    versions: { nomad: { url: "https://mirror.gold.test/hc/nomad/2.0.5/nomad_2.0.5_linux_arm64.zip" } },
+  });
+  expect(env.nomad.adopt).toBeUndefined();
+});
+
+test("a client agent is recorded, a newer Nomad is kept, and Consul without ACLs is left to doctor", async () => {
+  const open = { ACLsEnabled: false };
+  for (const [i, machine] of machines.slice(0, 3).entries())
+    machine.answers = {
+      ...consulAnswers("http://127.0.0.1:8500", machine.name, machine.address, ["100.80.0.1", "100.80.0.2"], open),
+      ...nomadAnswers(i === 1 ? "2.0.12" : "2.0.5"),
+    };
+  const env = await initialized(ALL);
+  expect(env.consul).toMatchObject({ servers: ["100.80.0.1", "100.80.0.2"], existingAgents: ["three"] });
+  expect(env.versions.nomad.version).toBe("2.0.12");
+});
+
+test("a second environment has its own tags, state and headscale, and needs no checkout or download", async () => {
+  rmSync(checkout, { recursive: true });
+  const sets = [
+    `versions.nomad.sha256=${"1".repeat(64)}`,
+    `versions.consul.sha256=${CHECKSUM}`,
+    "tailnet.controlServer=https://headscale.gold.test",
+    "metrics=null",
+  ];
+  const download = (): Promise<string> => Promise.reject(new Error("no download was expected"));
+  const env = await initialized(
+    [...ALL, "--name", "staging", ...sets.flatMap((set) => ["--set", set])],
+    { download },
+    "staging",
+  );
+  expect(env).toMatchObject({
+    versions: { nomad: { sha256: "1".repeat(64) } },
+    tailnet: { tagPrefix: "gvfx-staging", controlServer: "https://headscale.gold.test" },
+    backend: { folder: ".gvfx/state/staging" },
+  });
+  expect([env.metrics, env.dataMove.app, env.tailnet.enabled && env.tailnet.tags]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});

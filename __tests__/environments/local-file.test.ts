@@ -1,0 +1,63 @@
+/** gvfx.<name>.ts in the working folder, beside the shipped examples. */
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { production as example } from "../../environments/example";
+import { readEnvironmentFile } from "../../environments/from-file";
+import { fileOf, loadEnvironment, selectorOf } from "../../environments/load";
+import { isShippedExample } from "../../environments/shipped";
+import { problem } from "../command/problem";
+import formerFiles from "./releases/6530c7e.json";
+import { somebodys } from "./somebody";
+
+const root = process.cwd();
+let folder: string;
+beforeEach(() => {
+  folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-local-")));
+  process.chdir(folder);
+});
+afterEach(() => {
+  process.chdir(root);
+  rmSync(folder, { recursive: true });
+});
+
+const { nomad: _nomad, backend: _backend, ...short } = somebodys(example);
+const write = (file: string, name: string, more: object = {}): void =>
+  writeFileSync(`gvfx.${file}.ts`, `export default ${JSON.stringify({ ...short, name, ...more })};`);
+
+test("its name selects it, and so does its path", () => {
+  write("asia", "asia");
+  for (const selector of ["asia", "./gvfx.asia.ts", join(folder, "gvfx.asia.ts")]) {
+    expect(loadEnvironment(selector)).toMatchObject({ name: "asia", backend: { folder: ".gvfx/state/asia" } });
+    expect([selectorOf("asia"), fileOf("asia")]).toEqual(["asia", "gvfx.asia.ts"]);
+  }
+});
+
+test("it must hold the environment that it is named for", () => {
+  write("asia", "africa");
+  expect(() => loadEnvironment("asia")).toThrow(/name: is "africa"/);
+});
+
+test("two of them cannot share a state", () => {
+  write("asia", "asia");
+  write("africa", "africa", { backend: { folder: ".gvfx/state/asia" } });
+  loadEnvironment("asia");
+  expect(() => loadEnvironment("africa")).toThrow(/backend\.folder/);
+});
+
+test("it hides no environment that is more than a shipped example", () => {
+  write("lab", "lab");
+  expect(() => loadEnvironment("lab")).toThrow(
+    problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "environments/lab.ts"] }),
+  );
+  for (const name of ["production", "staging"]) expect(isShippedExample(name, somebodys(example))).toBe(false);
+});
+
+test("a file that spreads the shipped production.ts keeps the values of earlier releases", () => {
+  const file = join(folder, "eu.ts");
+  writeFileSync(file, 'export { production as default } from "tv-goldviewfx-platform/environments/production";');
+  const [former] = formerFiles;
+  // The MinIO images changed before that.
+  const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
+  expect(readEnvironmentFile(file, "environments/former-production.ts")).toEqual({ ...former, images });
+});
