@@ -8,7 +8,7 @@ import { readEnvironmentFile } from "../../../environments/from-file";
 import type { Environment } from "../../../environments/schema";
 import { initCommand, type InitDependencies } from "../../../scripts/deploy/init/command";
 import { QUESTIONS } from "../../../scripts/deploy/init/questions";
-import { fingerprint } from "../../../scripts/systems/ssh";
+import { fingerprint, SshFailure } from "../../../scripts/systems/ssh";
 import { synthesize } from "../../../synth";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -55,6 +55,10 @@ async function init(args: readonly string[], more: InitDependencies = {}): Promi
     variables: { CONSUL_HTTP_TOKEN: TOKEN, USER: "trader" },
     write: (text) => written.push(text),
     logError,
+    run: async (program) => ({
+      stdout: '"terraform_version": "1.11.0"',
+      failure: program === "ssh-add" ? "no key" : undefined,
+    }),
     // As at a closed terminal, also when the tests run in an open one.
     prompt: async () => "",
     ...more,
@@ -184,6 +188,13 @@ test.each<[string, () => unknown, string[]?, InitDependencies?]>([
   ["no Consul token", () => undefined, ALL, { variables: { USER: "trader" } }],
   ["no checksum", () => undefined, ALL, { download: async () => "<html>Sign in</html>" }],
   ["a misspelt field", () => undefined, [...ALL, "--set", "replicas.apii=1"]],
+  ["a folder that does not exist", () => undefined, [...ALL, "--legacy-checkout", "/nowhere"]],
+  [
+    "a node that denies the login",
+    () => undefined,
+    ALL,
+    { script: () => Promise.reject(new SshFailure("denied", "Permission denied (publickey).")) },
+  ],
   ["a folder that is no checkout", () => undefined, [...ALL, "--legacy-checkout", "~/My Code"]],
 ])("%s: nothing is written", async (scene, arrange, args = ALL, more = {}) => {
   arrange();
@@ -262,4 +273,13 @@ test("a second environment has its own tags, state and headscale, and needs no c
     undefined,
     undefined,
   ]);
+});
+
+test("a legacy host that denies the login does not hold up the first deploy", async () => {
+  const { script } = sourcesFor(machines, join(folder, "home"), logins);
+  const denied = new SshFailure("denied", "Permission denied (publickey).");
+  const env = await initialized([...ALL, "--legacy-checkout", "~/app"], {
+    script: (target, text) => (target.name === "laptop" ? Promise.reject(denied) : script(target, text)),
+  });
+  expect([env.legacy.checkout, env.dataMove.app]).toEqual(["app", undefined]);
 });

@@ -14,6 +14,7 @@ import { resolveIo, type CommandIo, type ResolvedIo } from "../../command/io";
 import { promptLine } from "../../command/terminal";
 import { readCredentials, withoutCredentials } from "../../systems/credentials";
 import { runScript } from "../../systems/ssh";
+import { machineReport, type RunProgram } from "../preview/machine";
 import { discover, type Sources } from "./discover";
 import { sshKeyscan } from "./host-keys";
 import { applyOverrides, parseOverride, type Override } from "./overrides";
@@ -29,6 +30,8 @@ const SCRIPT_TIMEOUT_MS = 90_000;
 export interface InitDependencies extends CommandIo, Partial<Sources> {
   /** @default the terminal, if there is one */
   readonly prompt?: Prompt;
+  /** Checks which programs this machine has. @default starts them */
+  readonly run?: RunProgram;
 }
 
 interface InitOptions extends Answers {
@@ -103,7 +106,8 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
     const environment = validate(name, file);
     const source = renderSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
     writeFileSync(path, source, { flag: "wx" });
-    io.write(formatSummary(path, environment, notes, variables));
+    const { checks } = await machineReport(environment, variables, dependencies.run);
+    io.write(formatSummary(path, environment, notes, checks, variables));
   } catch (error) {
     const flags = interview.typedFlags();
     if (flags) io.logError(`To repeat without these questions, add: ${flags}\n`);

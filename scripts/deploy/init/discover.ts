@@ -85,7 +85,13 @@ export async function discover(context: Discovery): Promise<EnvironmentFile> {
   );
   const consul = await discoverConsul(context, tailnet, nodes, targets[0]);
   const nomad = await discoverNomad(context, tailnet, nodes);
-  const checkout = await discoverCheckout(context, targets[3]);
+  const checkout = await discoverCheckout(context, targets[3]).catch((error: unknown) => {
+    if (!(error instanceof SshFailure) || error.reason === "host-key") throw error;
+    context.note(
+      `The checkout on ${targets[3].name} was not read (${error.message}). Before the data move, fix SSH to it, and set legacy.checkout and dataMove.app.`,
+    );
+    return undefined;
+  });
   const versions = await discoverVersions(context, nodes, consul.agents);
 
   const ssh = (i: number): { user: string; port?: number; hostKey: string } => {
@@ -119,7 +125,10 @@ export async function discover(context: Discovery): Promise<EnvironmentFile> {
     nomad,
     images: imagesSection(context, registry, nodes),
     metrics: {},
-    legacy: { host: { node: legacyNode, tailnetAddress: legacy.address, ssh: ssh(3) }, checkout: checkout?.folder },
+    legacy: {
+      host: { node: legacyNode, tailnetAddress: legacy.address, ssh: ssh(3) },
+      checkout: checkout?.folder ?? interview.flags.legacyCheckout?.replace(/^~\//, ""),
+    },
     dataMove: checkout?.dataMove.app || checkout?.dataMove.timescale ? checkout.dataMove : undefined,
   };
 }
@@ -204,7 +213,7 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
-    const found = parseCheckouts(await logIn(context, target, FIND_CHECKOUTS));
+    const found = parseCheckouts(await context.script(target, FIND_CHECKOUTS));
     if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
     folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
   }
@@ -212,7 +221,7 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
     note("Before the data move, set legacy.checkout and dataMove.app.");
     return undefined;
   }
-  const checkout = parseCheckout(await logIn(context, target, checkoutScript(folder.replace(/^~\//, ""))));
+  const checkout = parseCheckout(await context.script(target, checkoutScript(folder.replace(/^~\//, ""))));
   if (!checkout)
     throw new UserError(`${folder} on ${target.name} is no checkout of the app.\nFix: correct --legacy-checkout`);
   say(`Legacy: ${checkout.folder} on ${target.name}`);

@@ -1,4 +1,5 @@
 /** Finds the app's checkout on the legacy host, and what the data move needs from it. No password leaves that host. */
+import { quoted } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
 import { inCheckout } from "../../systems/legacy/shell";
@@ -23,8 +24,9 @@ export function parseCheckouts(lines: readonly string[]): string[] {
 
 export function checkoutScript(folder: string): string {
   return inCheckout(
-    folder,
-    String.raw`echo "folder $(pwd)"
+    ".",
+    String.raw`cd ${quoted(folder)} 2>/dev/null || exit 0
+echo "folder $(pwd)"
 [ ! -f ${MARKER} ] || echo "app yes"
 if [ -e .git ]; then
   echo "revision $(git rev-parse HEAD 2>/dev/null)"
