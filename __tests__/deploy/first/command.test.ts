@@ -209,3 +209,34 @@ test("a disk that is lost before the deploy has ended is not initialized again",
   node.loseDisk();
   expect([(await deploy()).status, node.permits(), events.at(-1)]).toEqual([1, [], "data-plane"]);
 });
+
+describe("data-plane by its name", () => {
+  const change = { actions: ["create"], before: null, after: {} };
+  const job = { address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", name: "gvfx-postgres", change };
+  const deployNamed = (answer: string) =>
+    deploy(["data-plane"], {
+      ask: async () => answer,
+      lackedSecrets: async () => [],
+      terraform: () =>
+        ({
+          ...terraform,
+          plan: async () => ({ format_version: "1.2", resource_changes: [job] }),
+          applyPlan: async () => happen("data-plane"),
+        }) as unknown as Terraform,
+    });
+
+  test("permits the first boot once it is confirmed", async () => {
+    expect([(await deployNamed("n")).status, node.permits()]).toEqual([1, []]);
+    expect([(await deployNamed("y")).status, node.permits()]).toEqual([0, STATEFUL_JOBS]);
+  });
+
+  test("refuses empty volumes after a lost state", async () => {
+    node.jobs = ["gvfx-convex"];
+    expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([1, [], []]);
+  });
+
+  test("needs no SSH access, and then permits nothing", async () => {
+    node.onDataNode = () => Promise.reject(new Error("permission denied"));
+    expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([0, [], ["data-plane"]]);
+  });
+});
