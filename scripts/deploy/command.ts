@@ -1,4 +1,5 @@
 /** `gvfx deploy`: the whole first deploy, or stacks one after the other. Each plan is described, confirmed, and applied exactly. */
+import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
 import { ProblemError } from "../../contracts/problem";
@@ -16,7 +17,9 @@ import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
 import { openRegistry } from "../systems/registry-access";
+import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
+import { reviewAdoption } from "./adopt/review";
 import { needsFirstDeploy, runFirstDeploy, type CheckHealth, type FirstDeployOptions } from "./first/procedure";
 import { permitFirstBoot, volumeSystems, type VolumeSystems } from "./first/volumes";
 import { refuseDuringRestore, underDeployClaim } from "./claim";
@@ -90,7 +93,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
           const options: DeployStacksOptions = {
             synthesize: synthesizeCached,
             lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
-            reviewFoundation: () => reviewFoundation(connection),
+            reviewFoundation: () => reviewFoundation(connection, signal),
             ...io,
             permitFirstBoot: () => tryFirstBoot(env, volumes(connection), write),
             terraform: deployer,
@@ -123,9 +126,14 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
     );
 }
 
-async function reviewFoundation(connection: Connection): Promise<string | undefined> {
+async function reviewFoundation(connection: Connection, signal: AbortSignal): Promise<string | undefined> {
   await refuseVaultConflicts(connection);
-  return undefined;
+  return reviewAdoption(connection, signal).catch((error: unknown) => {
+    // The CA file follows a complete foundation. After that, a pipeline without SSH access must still deploy.
+    if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))
+      return `the nodes were not checked for an adoption: ${error.message}`;
+    throw error;
+  });
 }
 
 /** A deploy of data-plane alone needs no SSH access: without a permit, the jobs refuse an empty volume themselves. */

@@ -17,7 +17,10 @@ export function findDeployProblems(seen: PlatformSeen, hints: CommandHints): Pro
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unasked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );
-  return [...platformProblems(seen, jobsOf(seen), hints), ...unchecked];
+  // Whether legacy runs its own worker says nothing about the deploy.
+  const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
+  const lease = isLegacys ? ({ error: "legacy owns the worker", unasked: true } as const) : seen.lease;
+  return [...platformProblems({ ...seen, lease }, jobsOf(seen), hints), ...unchecked];
 }
 
 /** @returns a summary @throws ProblemError that lists what is still unhealthy at the deadline */

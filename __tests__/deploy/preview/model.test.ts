@@ -222,8 +222,8 @@ test("each secret has a path below the mount, its readers and its origin", () =>
     entries.map(({ field, origin, required }) => ({ path, readers, field, origin, required })),
   );
   expect(fields).toHaveLength(SECRETS.length);
-  // No job waits for the registry's login; the example's backups need these two.
-  const supplied = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"];
+  // No job waits for the registry's login; the example's backups and alerts need these.
+  const supplied = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY", "ALERT_TOKEN"];
   for (const { path, readers, field, origin, ...secret } of SECRETS) {
     const required = origin === "operator" ? supplied.includes(field) : secret.required;
     const deployed = readers.filter((job) => jobsOf(production).includes(job));
