@@ -49,7 +49,7 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 test("the service runs by its record: a job that holds to every rule, its image pinned like the others", () => {
   const gvfx = (...args: string[]) =>
     execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
-  expect(gvfx("preview", "--all")).toMatch(/ 16 rules held [^]*gvfx-blackbox +1 /);
+  expect(gvfx("preview", "--all")).toMatch(/ 18 rules held [^]*gvfx-blackbox +1 /);
   gvfx("render", "--out", "jobs");
   const job = JSON.parse(readFileSync(join(copy, "jobs", "gvfx-blackbox.nomad.json"), "utf8")) as {
     TaskGroups: { Count: number; Services: { Name: string }[]; Tasks: { Config: { image: string } }[] }[];

@@ -94,12 +94,23 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
 
-  /** Undefined until foundation has been applied to its end. */
+  /** Undefined until foundation has created the management token. */
   const connectAsManager = async (): Promise<Connection | undefined> => {
     const token = (await terraform.outputs("foundation"))["management-token"];
     return token === undefined ? undefined : options.connect(token);
   };
   let connection = options.connect();
+
+  /** Empty before the store exists; undefined while a half-applied foundation leaves Nomad unreachable. */
+  const readStored = async (): Promise<ReadonlyMap<string, AtPath> | undefined> => {
+    if (env.vault) return readPaths(connection.secrets(STORE_ACCESS));
+    const manager = await connectAsManager();
+    try {
+      return manager ? await readPaths(manager.secrets(STORE_ACCESS)) : new Map();
+    } catch {
+      return undefined;
+    }
+  };
 
   const deploy = (stack: StackId): Step => ({
     title: stack,
@@ -124,12 +135,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
     {
       title: "your secrets",
       async run() {
-        const reader = env.vault ? connection : await connectAsManager();
-        const store = reader?.secrets(STORE_ACCESS);
-        // Nomad may be down until foundation is resumed.
-        const stored: ReadonlyMap<string, AtPath> | undefined = store
-          ? await readPaths(store).catch((error: unknown) => (env.vault ? Promise.reject(error) : undefined))
-          : new Map();
+        const stored = await readStored();
         if (!stored) return "Nomad does not answer yet; they are checked after foundation";
         secrets = await collectSecrets(env, stored, secrets);
         return "none that a job requires is missing";
