@@ -83,13 +83,20 @@ interface Result {
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the operator's rules", () => {
   const withClient = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag: "tag:automation" } };
   const retired = { ...withClient, legacy: { ...COLOCATED.legacy, retired: true } };
+  const unlisted = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, userGroupMembers: [] } };
+  const WITH_USERS = { grants: [], groups: { "group:gvfx-users": ["mum@github"] } };
   let folder: TerraformFolder;
   let results: Record<string, Result>;
   const policy = (name: string): Record<string, unknown[]> => JSON.parse(results[name].policy) as never;
 
   beforeAll(async () => {
     folder = new TerraformFolder();
-    for (const [name, environment] of Object.entries({ colocated: withClient, retired, production: PRODUCTION }))
+    for (const [name, environment] of Object.entries({
+      colocated: withClient,
+      retired,
+      unlisted,
+      production: PRODUCTION,
+    }))
       folder.write(`${name}/main.tf.json`, mergeModule(environment));
     const call = (live: object | string, source = "colocated", devices: readonly object[] = DEVICES): object => {
       const json = typeof live === "string" ? live : JSON.stringify(live);
@@ -100,6 +107,8 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
       once: call(EXISTING),
       twice: call("${module.once.policy}", "colocated", tagged),
       retired: call("${module.once.policy}", "retired"),
+      nobody: call({ grants: [] }, "unlisted"),
+      somebody: call(WITH_USERS, "unlisted"),
       derived: call(grant("group:gvfx-operators", "tag:gvfx-server", "tcp:9100"), "production"),
       ...Object.fromEntries(Object.values(REFUSED).map(([live], i) => [`refused${i}`, call(live)])),
       ...Object.fromEntries(Object.values(KEPT).map((live, i) => [`kept${i}`, call(live)])),
@@ -142,6 +151,15 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
       tests: [...EXISTING.Tests, ...ours.tests],
     });
     expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
+  });
+
+  test("a users' group without listed members is the policy's own, or is defined as empty and not tested", () => {
+    const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
+    expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
+    expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);
+    expect([asksForUsers("nobody"), asksForUsers("somebody")]).toEqual([false, true]);
+    expect(candidatePolicy(unlisted, { grants: [] })).toEqual(policy("nobody"));
+    expect(candidatePolicy(unlisted, WITH_USERS)).toEqual(policy("somebody"));
   });
 
   test("merging twice changes nothing", () => expect(results.twice.policy).toBe(results.once.policy));

@@ -50,11 +50,14 @@ export function candidatePolicy(environment: TailnetEnvironment, live: LivePolic
       ([...ours.tags, ...Object.keys(ours.groups)].includes(src) && allIn(hosts, [...ours.tags, ...ours.peers]))
     );
   };
+  const groups = entries(field(live, "groups"));
+  const emptyGroups = ours.unlistedGroups.filter((group) => list(groups[group]).length === 0);
+  const own = { grants: ours.grants, tests: ours.tests.filter(({ src }) => !emptyGroups.includes(src)) };
   const merged = (section: "grants" | "tests", isOurs: (entry: unknown) => boolean): unknown[] => [
     ...list(field(live, section)).filter(
-      (entry) => !isOurs(entry) && !ours[section].some((own) => isDeepStrictEqual(own, entry)),
+      (entry) => !isOurs(entry) && !ours[section].some((it) => isDeepStrictEqual(it, entry)),
     ),
-    ...ours[section],
+    ...own[section],
   ];
   const owners = entries(field(live, "tagowners"));
   const sharedOwners = ours.sharedTags
@@ -72,7 +75,7 @@ export function candidatePolicy(environment: TailnetEnvironment, live: LivePolic
       ...ours.tagOwners,
       ...Object.fromEntries(sharedOwners),
     },
-    groups: { ...entries(field(live, "groups")), ...ours.groups },
+    groups: { ...Object.fromEntries(emptyGroups.map((group) => [group, []])), ...groups, ...ours.groups },
     grants: merged("grants", isOurGrant),
     tests: merged("tests", isOurTest),
   };

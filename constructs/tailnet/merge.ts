@@ -38,6 +38,8 @@ export interface MergeSubject extends RenderedPolicy {
   readonly tags: readonly string[];
   readonly sharedTags: readonly string[];
   readonly marker: string;
+  /** The users' group where the environment lists no members. Grants name it, so it is defined as empty if the policy lacks it. */
+  readonly unlistedGroups: readonly string[];
   /** Tag of the OAuth client, if any: it must own a shared tag to apply it. */
   readonly clientTags: readonly string[];
   /** Tags whose devices may be exit nodes. */
@@ -50,7 +52,7 @@ export interface MergeSubject extends RenderedPolicy {
 }
 
 export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
-  const { consulTag, vaultTag, oauthClientTag, controlServer } = environment.tailnet;
+  const { consulTag, vaultTag, oauthClientTag, controlServer, userGroup } = environment.tailnet;
   const policy = tailnetPolicy(environment);
   const { legacy, db } = tailnetTags(environment);
   return {
@@ -60,6 +62,7 @@ export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
     tags: policy.ownedTags,
     sharedTags: policy.sharedTags,
     marker: policy.marker,
+    unlistedGroups: userGroup.startsWith("group:") && !(userGroup in policy.groups) ? [userGroup] : [],
     clientTags: oauthClientTag ? [oauthClientTag] : [],
     exitNodes: policy.exitNodes,
     peers: [consulTag, vaultTag].flatMap((tag) => tag ?? []),
@@ -83,8 +86,8 @@ const classified = (section: string, isOurs: string): string =>
   );
 
 /** What the section becomes: as it is when ours is complete in it, otherwise others' entries and then ours. */
-const mergedSection = (live: string, section: string): string => {
-  const own = `[for own in ${ours(section)} : jsonencode(own)]`;
+const mergedSection = (live: string, entries: string): string => {
+  const own = `[for own in ${entries} : jsonencode(own)]`;
   return `sort([for entry in ${live} : entry.text if entry.ours]) == sort(${own})
     ? compact([for entry in ${live} : entry.text])
     : compact(concat([for entry in ${live} : entry.text if !entry.ours], ${own}))`;
@@ -112,6 +115,10 @@ const IS_OUR_TEST = bind(
   )`,
 );
 
+/** A test on behalf of an empty group has nobody to ask for. */
+const OUR_TESTS = `[for test in ${ours("tests")} : test
+  if !contains(${ours("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
+
 const APPROVED = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
 /** Whether the policy approves exit nodes, before or after: else it gets no section for them. */
 const APPROVES = `length(concat(${APPROVED}, ${ours("exitNodes")})) > 0`;
@@ -124,8 +131,8 @@ export function mergeLocals(environment: TailnetEnvironment, source: string): Lo
     sections: expression(lowerKeys(local("live"))),
     liveGrants: expression(classified("grants", IS_OUR_GRANT)),
     liveTests: expression(classified("tests", IS_OUR_TEST)),
-    grants: expression(mergedSection(local("liveGrants"), "grants")),
-    tests: expression(mergedSection(local("liveTests"), "tests")),
+    grants: expression(mergedSection(local("liveGrants"), ours("grants"))),
+    tests: expression(mergedSection(local("liveTests"), OUR_TESTS)),
     exitNodes: expression(
       `concat([for tag in ${APPROVED} : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
     ),
@@ -143,7 +150,7 @@ export function mergeLocals(environment: TailnetEnvironment, source: string): Lo
           {for tag, owners in ${mapSection("tagowners")} :
             tag => distinct(concat(try([for owner in owners : owner], []), ${ours("clientTags")})) if contains(${ours("sharedTags")}, tag)}
         ),
-        groups = merge(${mapSection("groups")}, ${ours("groups")}),
+        groups = merge({for group in ${ours("unlistedGroups")} : group => []}, ${mapSection("groups")}, ${ours("groups")}),
         grants = [for text in ${local("grants")} : jsondecode(text)],
         tests = [for text in ${local("tests")} : jsondecode(text)]
       }

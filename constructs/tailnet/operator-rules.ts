@@ -174,7 +174,7 @@ export function lapsingRulesWarning(environment: TailnetEnvironment): { conditio
     condition: expression(`length(${local("lapsingRules")}) == 0`),
     error_message: [
       `Tagging removes the user identity of ${expression(`join(", ", [for node in ${local("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
-        "These rules stay in the policy, but no longer match those machines as a user's devices:",
+        "These rules stay and still apply to the user's other devices, but no longer match those machines by user, as source or destination:",
       lines(local("lapsingRules")),
       "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
       "Fix: add one for each such service, for example:",
