@@ -63,6 +63,7 @@ test("who has which secret, by which environment, and who may write what", () =>
   const nothing = { environment: undefined, secrets: [], more: [] };
   expect(Object.fromEntries(jobs.map(({ of, job }) => [of, may(job)]))).toEqual({
     "ci ci": nothing,
+    "ci macos": nothing,
     "scheduled tests": nothing,
     "diff touched": nothing,
     "diff plan": {
