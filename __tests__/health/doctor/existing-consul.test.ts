@@ -101,7 +101,8 @@ AmbientCapabilities=CAP_NET_BIND_SERVICE
 ExecStop=
 EOF
 sudo systemctl daemon-reload
-sudo systemctl restart consul.service`);
+sudo systemctl restart consul.service
+timeout 120 sh -c 'until curl http://127.0.0.1:8500/v1/status/leader -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`);
 });
 
 test.each<[Partial<AgentConfig>, RegExp]>([

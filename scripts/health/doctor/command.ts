@@ -10,6 +10,7 @@ import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { verdictOf } from "../acceptance/result";
 import type { Check, CheckScope } from "./check";
 import { fail } from "../../command/outcome";
+import { adoptionChecks } from "./checks/adoption";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
 import { imageChecks } from "./checks/images";
@@ -45,6 +46,7 @@ export interface DoctorDependencies extends CommandIo {
 export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
   return [
     ...nodeChecks(env),
+    ...(scope.forDeploy ? adoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),
     ...registryChecks(env),

@@ -124,6 +124,26 @@ export class ConsulClient {
     }));
   }
 
+  /** Whether autopilot removes a stopped server from a cluster of this size; undefined when the token lacks `operator:read`. */
+  async removesStoppedServers(servers: number): Promise<boolean | undefined> {
+    const response = await this.get("/v1/operator/autopilot/configuration");
+    if (response.status === 403) return undefined;
+    const { CleanupDeadServers, MinQuorum } = z
+      .object({ CleanupDeadServers: z.boolean(), MinQuorum: z.number() })
+      .parse(requireJson(response, "Consul's autopilot"));
+    return CleanupDeadServers && MinQuorum < servers;
+  }
+
+  /** Descriptions by name; undefined when the token lacks `acl:read`, or ACLs are off. */
+  async authMethods(): Promise<ReadonlyMap<string, string> | undefined> {
+    const response = await this.get("/v1/acl/auth-methods");
+    if (response.status === 401 || response.status === 403) return undefined;
+    const methods = z
+      .array(z.object({ Name: z.string(), Description: z.string().default("") }))
+      .parse(requireJson(response, "Consul's auth methods"));
+    return new Map(methods.map(({ Name, Description }) => [Name, Description]));
+  }
+
   /** IDs of the allocations with a critical or warning health check. */
   async failingAllocations(): Promise<ReadonlySet<string>> {
     const responses = await Promise.all(

@@ -17,7 +17,15 @@ export function makeCertificates(days = 365): Certificates {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-certificates-"));
   const at = (name: string): string => join(folder, name);
   const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
-  const newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+  const newKey = [
+    "-newkey",
+    "ec",
+    "-pkeyopt",
+    "ec_paramgen_curve:prime256v1",
+    "-pkeyopt",
+    "ec_param_enc:named_curve",
+    "-nodes",
+  ];
   try {
     openssl(
       "req",

@@ -1,7 +1,9 @@
 /** Checks of the existing Consul. */
+import { consulAuthMethod } from "../../../../contracts/identity";
 import { kvPaths } from "../../../../contracts/kv";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
+import { OWN_AUTH_METHOD } from "../../../systems/vault-ownership";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
@@ -17,6 +19,7 @@ const GIVE_TOKEN = `export ${TOKEN}=<${NEEDED}>`;
 
 export function consulChecks(env: Environment): Check[] {
   const { address } = env.consul;
+  const onNodes = runsOnNodes(env);
   const check = (
     id: string,
     title: string,
@@ -27,10 +30,15 @@ export function consulChecks(env: Environment): Check[] {
     target: "Consul",
     title,
     needs: [address, ...(needsToken ? [TOKEN] : [])],
-    run: (context) => {
+    run: async (context) => {
       if (needsToken && !context.credentials.consulToken)
-        return Promise.resolve(inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN));
-      return checkService(service(context), () => run(context), id === "answers" ? undefined : "consul.answers");
+        return inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN);
+      if (id !== "answers") return checkService(service(context), () => run(context), "consul.answers");
+      const outcome = await checkService(service(context), () => run(context));
+      // By default an agent listens on loopback only.
+      return outcome.verdict === "fail" && onNodes
+        ? { ...outcome, mend: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.mend}` }
+        : outcome;
     },
   });
   return [
@@ -57,10 +65,40 @@ export function consulChecks(env: Environment): Check[] {
           : versionsOutcome(env.versions.consul.version, servers),
       ),
     ),
+    ...(onNodes
+      ? [check("login", "auth method for Nomad", true, authMethod), check("autopilot", "autopilot", true, autopilot)]
+      : []),
   ];
 }
 
+/** `nomad setup consul` creates one of the same name. */
+async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
+  const name = consulAuthMethod(env.nomad.namespace);
+  const methods = await consul.authMethods();
+  if (!methods) return inconclusive("the token may not list auth methods", GIVE_TOKEN);
+  if (!methods.has(name)) return pass(`${name} is free: foundation creates it`);
+  return methods.get(name) === OWN_AUTH_METHOD
+    ? pass(name)
+    : fail(
+        `${name} exists, and foundation did not create it`,
+        `If no job logs in with it: consul acl auth-method delete -name ${name}`,
+      );
+}
+
+/** A removed server costs availability, not safety, so this is advice. */
+async function autopilot({ consul, env }: DoctorContext): Promise<Outcome> {
+  const { length } = env.consul.servers;
+  const removes = await consul.removesStoppedServers(length);
+  if (removes === undefined) return inconclusive("the token may not read it (operator:read)", GIVE_TOKEN);
+  return pass(
+    removes
+      ? `removes a stopped server, which ends the sessions on its node; recommended: consul operator autopilot set-config -min-quorum=${length}`
+      : "keeps a stopped server",
+  );
+}
+
 const allNodes = ({ nodes, witness }: Environment): { readonly name: string }[] => [...nodes, witness];
+const runsOnNodes = (env: Environment): boolean => allNodes(env).some(({ name }) => hasExistingConsul(env, name));
 const listVersions = (servers: readonly ConsulServer[]): string =>
   [...new Set(servers.map((server) => server.version))].join(", ");
 
@@ -102,7 +140,7 @@ async function acls({ consul, env }: DoctorContext): Promise<Outcome> {
     : fail(
         "off: anybody on the tailnet could take the worker's lease and trade twice",
         `${
-          allNodes(env).some(({ name }) => hasExistingConsul(env, name))
+          runsOnNodes(env)
             ? "Apply the settings above to each node, and the acl block to any other Consul server"
             : 'On each Consul server set acl { enabled = true, default_policy = "deny", enable_token_persistence = true }, restart them one by one'
         }, then: consul acl bootstrap, and export its SecretID as ${TOKEN}`,

@@ -55,7 +55,7 @@ export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
   const stored = enforced ? agent.storedTokens : [];
   const missing = (["agent", "dns"] satisfies TokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return pass("agent and DNS tokens are stored");
-  const first = enforced ? "" : "once all nodes have their settings and ACLs are bootstrapped, ";
+  const first = enforced ? "" : "after all nodes have their settings and one has run consul acl bootstrap, ";
   return fail(
     `has no stored ${missing.join(" or ")} token with the needed rights`,
     [

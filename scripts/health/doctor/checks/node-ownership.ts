@@ -4,7 +4,8 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { NodeFacts } from "../probe/facts";
 import { GRANT_SUDO } from "../check";
 
-export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {
+/** @param kept the operator's agents that the environment uses or adopts */
+export function ownershipOutcome({ marked, foreign }: NodeFacts, kept: readonly string[] = []): Outcome {
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",
@@ -15,5 +16,6 @@ export function ownershipOutcome({ marked, foreign }: NodeFacts): Outcome {
       `not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`,
       FOREIGN_AGENT_FIX,
     );
-  return pass(marked ? "deployed by the platform" : "no agent, unit or Raft directory");
+  if (marked) return pass("deployed by the platform");
+  return pass(kept.length > 0 ? `none besides ${kept.join(" and ")}` : "no agent, unit or Raft directory");
 }

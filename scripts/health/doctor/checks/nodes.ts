@@ -78,7 +78,12 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
           ),
         ]
       : []),
-    check("ownership", "no foreign Nomad or Consul", ownershipOutcome),
+    check("ownership", "no foreign Nomad or Consul", (facts) =>
+      ownershipOutcome(facts, [
+        ...(existingConsul ? ["its own Consul agent"] : []),
+        ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
+      ]),
+    ),
     check("ports", "free ports", (facts) => portsOutcome(env, node, facts)),
     ...(legacy
       ? [

@@ -1,10 +1,14 @@
 /** Shell commands that give the operator's Consul agent what it lacks. Doctor prints them and never runs them. */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
+import { consulCurlHint } from "../../../systems/consul/client";
 import type { AgentProcess, ReadableAgent, TokenRole } from "./agent";
 import { formatHcl, type Settings } from "./settings";
 
 const CAPABILITY = "CAP_NET_BIND_SERVICE";
+const LOCAL_API = `http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`;
+/** The next server may restart only once this one has rejoined. */
+const AWAIT_LEADER = `timeout 120 sh -c 'until ${consulCurlHint(LOCAL_API)} -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`;
 const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
   node_name: "node",
   "ports.http": "http-port",
@@ -26,6 +30,10 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
+    // When the old name expires, its peers forget the new one's address too.
+    "node_name" in settings &&
+      config.ServerMode &&
+      "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",
     ("acl.enabled" in settings || "acl.default_policy" in settings) &&
       "With default deny, every other user of this Consul needs a token too (docs/existing-consul.md).",
     "ports.dns" in settings && config.DNSPort > 0 && `Clients of DNS port ${config.DNSPort} must move to port 53.`,
@@ -68,17 +76,18 @@ function restart(process: AgentProcess): string[] {
     "EOF",
     "sudo systemctl daemon-reload",
   ];
-  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`];
+  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`, AWAIT_LEADER];
 }
 
 /** The secret goes from one command to the next without being printed. */
 export function tokenCommands(name: string, roles: readonly TokenRole[]): string[] {
   const policies = { agent: `-templated-policy builtin/node -var name:${name}`, dns: "-templated-policy builtin/dns" };
   return [
-    `export CONSUL_HTTP_ADDR=http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
-    ...roles.map(
-      (role) =>
-        `consul acl set-agent-token ${role} "$(consul acl token create -description '${role} token of ${name}' ${policies[role]} | awk '/^SecretID:/ { print $2 }')"`,
-    ),
+    `export CONSUL_HTTP_ADDR=${LOCAL_API}`,
+    ...roles.flatMap((role) => [
+      `secret=$(consul acl token create -description '${role} token of ${name}' ${policies[role]} | awk '/^SecretID:/ { print $2 }')`,
+      // An empty secret would clear the agent's token.
+      `consul acl set-agent-token ${role} "\${secret:?}"`,
+    ]),
   ];
 }

@@ -183,7 +183,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }
       : {}),
-    ownership: ownershipSettings(env),
+    ownership: ownershipSettings(env, "", node.name),
     tools: ROLLOUT_TOOLS,
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),

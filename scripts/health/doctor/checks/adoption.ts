@@ -1,0 +1,39 @@
+/** What adopting the existing Nomad cluster would do, and what blocks it. */
+import type { Environment } from "../../../../environments/schema";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { formatAdoptionPlan, planAdoption, type AdoptionPlan } from "../../../deploy/adopt/plan";
+import { SshFailure } from "../../../systems/ssh";
+import type { Check } from "../check";
+import type { DoctorContext } from "../context";
+import { probedNodes } from "../probe/plan";
+
+export function adoptionChecks(env: Environment): Check[] {
+  if (!env.nomad.adopt) return [];
+  const needs = probedNodes(env).map(({ user, host, port }) => `ssh ${user}@${host}:${port}`);
+  return [{ id: "nomad.adoption", target: "Nomad", title: "adoption of the existing cluster", needs, run }];
+}
+
+async function run({ env, sshTarget, programOptions }: DoctorContext): Promise<Outcome> {
+  const targets = new Map(probedNodes(env).map((node) => [node.name, sshTarget(node)]));
+  if (!targets.has(env.witness.name))
+    return fail(
+      "the witness is one of the servers to adopt, and cannot be logged in to",
+      "Set witness.tailnetAddress and witness.ssh.hostKey in the environment file",
+    );
+  try {
+    return adoptionOutcome(await planAdoption(env, (name) => targets.get(name)!, programOptions));
+  } catch (error) {
+    if (!(error instanceof SshFailure)) throw error;
+    return inconclusive(`not checked: ${error.message}`, "First let every node answer SSH");
+  }
+}
+
+export function adoptionOutcome(plan: AdoptionPlan | undefined): Outcome {
+  if (!plan) return pass("no node runs a Nomad agent that is still to be adopted");
+  const { problems } = plan;
+  if (problems.length === 0) return pass(formatAdoptionPlan(plan).join("\n"));
+  return fail(
+    ["foundation would refuse:", ...problems.map(({ node, detail }) => `${node}: ${detail}`)].join("\n"),
+    [...new Set(problems.map(({ fix }) => fix))].join("; "),
+  );
+}
