@@ -156,7 +156,7 @@ test("a wrong environment prints its errors, exits 1 and synthesizes nothing", (
     file,
     source
       .replace('tailnetAddress: "100.64.0.11"', 'tailnetAddress: "10.0.0.11"')
-      .replace("consul: { servers:", "consul: { aclsEnabled: false, servers:"),
+      .replace("consul: { address:", "consul: { aclsEnabled: false, address:"),
   );
   const result = synth();
   writeFileSync(file, source);
