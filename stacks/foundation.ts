@@ -134,6 +134,7 @@ export class FoundationStack extends PlatformStack {
       new VaultWorkloads(this, "vault-workloads", {
         ...workloads,
         kvMount: vault.kvMount,
+        existingKvMount: vault.existingKvMount,
         authPath: vault.authPath,
         tokenPeriod: vault.tokenPeriod,
         consulDomain: consul.domain,

@@ -93,6 +93,7 @@ read_agent() {
 
 setting() { values "$self" "config\.$1"; }
 former_version() { values "$self" 'member\.Tags\.build'; }
+former_name() { values "$self" 'member\.Name' | sed 's/\.[^.]*$//'; }
 former_unit() { ps -o unit= -p "$former" | tr -d ' '; }
 config_files() { setting 'Files\.[0-9]*' | sed "s|^[^/]|$(readlink "/proc/$former/cwd" 2>/dev/null)/&|"; }
 
@@ -128,7 +129,7 @@ survey_process() {
 
 survey_agent() {
   version=$(former_version)
-  printf 'agent\t%s\t%s\t%s\n' "$version" "$unit" "$(setting NodeName)"
+  printf 'agent\t%s\t%s\t%s\n' "$version" "$unit" "$(former_name)"
   case $version in *+ent*) problem "it runs Nomad Enterprise, whose state the community edition cannot read" "Use other machines" ;; esac
   version=$(printf '%s' "$version" | sed 's/[-+].*//')
   ! older "$nomad_version" "$version" ||
@@ -209,9 +210,9 @@ survey_jobs() {
     fi
     case $spec in *nomadVar*) note "$space/$job reads Nomad variables; with ACLs it needs a policy for any outside nomad/jobs/$job" ;; esac
     case $spec in *'"Consul":{'* | *'"Provider":"consul"'*) note "$space/$job uses Consul, and will do so with tokens that foundation creates" ;; esac
-    if [ "$(setting NodeName)" != "$node" ] && printf '%s\n' "$spec" | grep -qF '"LTarget":"$''{node.unique.name}"'; then
+    if [ "$(former_name)" != "$node" ] && printf '%s\n' "$spec" | grep -qF '"LTarget":"$''{node.unique.name}"'; then
       [ "$(setting 'Client\.Enabled')" != true ] ||
-        problem "job $space/$job selects nodes by name, and $(setting NodeName) would be renamed to $node" "Name the node $(setting NodeName) in the environment file and in Consul, or change the job's constraint"
+        problem "job $space/$job selects nodes by name, and $(former_name) would be renamed to $node" "Name the node $(former_name) in the environment file and in Consul, or change the job's constraint"
     fi
   done
 }

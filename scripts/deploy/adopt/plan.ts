@@ -6,6 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
 
 export interface AdoptionProblem {
+  /** The nodes that report it, separated by commas. */
   readonly node: string;
   readonly detail: string;
   readonly fix: string;
@@ -102,7 +103,13 @@ export function parseSurveys(
     })),
     clients: distinct("client").map(({ fields: [name, address, status] }) => ({ name, address, status })),
     notes: distinct("note").map(({ fields: [text] }) => text),
-    problems: distinct("problem").map(({ node, fields: [detail, fix] }) => ({ node, detail, fix })),
+    problems: distinct("problem").map(({ fields: [detail, fix] }) => ({
+      node: linesOf("problem")
+        .flatMap(({ node, fields }) => (fields[0] === detail ? [node] : []))
+        .join(", "),
+      detail,
+      fix,
+    })),
   };
 }
 
