@@ -8,6 +8,9 @@ import { register as readImports } from "tsx/esm/api";
 const TESTS = dirname(fileURLToPath(import.meta.url));
 const require = createRequire(import.meta.url);
 
+// The quick tests must also run on macOS: these stand before the tools that it lacks.
+process.env.PATH = `${TESTS}/portable/bin:${process.env.PATH}`;
+
 readRequires();
 readImports();
 process.once("disconnect", () => process.exit());

@@ -56,6 +56,20 @@ test("where the system does not tell the time since boot, the monotonic clock se
   expect(clock()).toBe(500);
 });
 
+test("without /proc, a leap of the wall clock counts as a suspend, even after the clock was set back", () => {
+  let [monotonic, wall] = [5_000, 1_700_000_000_000];
+  const clock = program.suspendAwareClock({
+    monotonic: () => monotonic,
+    boot: program.wallClockGaps({ monotonic: () => monotonic, wall: () => wall }),
+  });
+  const after = (awake: number, leap: number): number => {
+    monotonic += awake;
+    wall += awake + leap;
+    return clock();
+  };
+  expect([after(100, 1), after(100, -3_600_000), after(100, 30_000)]).toEqual([100, 200, 30_300]);
+});
+
 const linux = process.platform === "linux";
 (linux ? test : test.skip)(
   `on this machine it keeps pace with the time since boot${linux ? "" : " (not run: no /proc/uptime)"}`,

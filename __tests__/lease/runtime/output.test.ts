@@ -37,7 +37,8 @@ describe("a pipe whose reader hangs", () => {
 
   test("stops nobody; what fits waits, the rest is dropped and counted, and whole lines arrive in their order", async () => {
     const output = new program.Output(writer);
-    expect(output.kind).toBe("pipe");
+    // Without /proc a pipe cannot be opened anew, and is written to like a socket.
+    expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
     const start = performance.now();
     for (let i = 0; i < 1_000; i += 1) output.line(`${i} ${LINE}`);
     expect(performance.now() - start).toBeLessThan(500);
@@ -81,7 +82,7 @@ describe("a pipe whose reader hangs", () => {
   });
 });
 
-test("a pipe that nobody will read again costs its lines, and nothing else", () => {
+test("a pipe that nobody will read again costs its lines, and nothing else", async () => {
   const path = join(folder, "gone");
   spawnSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
@@ -89,6 +90,7 @@ test("a pipe that nobody will read again costs its lines, and nothing else", () 
   const output = new program.Output(writer);
   closeSync(reader);
   output.line("unread");
+  while (output.waiting.length > 0) await pause(10);
   expect(output).toMatchObject({ dropped: 1, waiting: [] });
   closeSync(writer);
 });

@@ -106,6 +106,7 @@ export interface Reading {
 
 export interface Program {
   suspendAwareClock(sources?: { monotonic?: () => number; boot?: () => number | undefined }): () => number;
+  wallClockGaps(sources: { monotonic: () => number; wall: () => number }): () => number;
   readSettings(
     argv: readonly string[],
     environment: Readonly<Record<string, string | undefined>>,

@@ -1,0 +1,39 @@
+/** The quick tests run on the operator's Mac too: no /proc, no /dev/shm, no GNU tools. */
+import { spawnSync } from "node:child_process";
+import { readFileSync, readdirSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+
+const ROOT = resolve(__dirname, "../..");
+const READS_LINUX_PATH = /\b(readFile|readdir|readlink|open|stat|mkdtemp)(Sync)?\(\s*["`]\/(proc|sys|dev\/shm)\b/;
+
+/** Each does without the file on another system, or measures Linux itself. */
+const ALLOWED = [
+  "__tests__/lease/runtime/clock.test.ts",
+  "scripts/build/bench/lease.mjs",
+  "scripts/drill/tick-reader.ts",
+];
+
+const filesIn = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)));
+
+test("neither the CLI nor a quick test reads a path that only Linux has", () => {
+  const quick = filesIn("__tests__").filter((file) => /(?<!\.programs|\.e2e)\.test\.ts$/.test(file));
+  const readers = [...quick, ...filesIn("scripts")].filter((file) =>
+    READS_LINUX_PATH.test(readFileSync(join(ROOT, file), "utf8")),
+  );
+  expect(readers.sort()).toEqual(ALLOWED);
+});
+
+test.each(["timeout 1 true", "stat -c %a .", "date +%s%N", "find . -prune -printf x"])(
+  "planted: a quick test that runs %s fails",
+  (command) => {
+    const { status, stderr } = spawnSync("sh", ["-c", command], { encoding: "utf8" });
+    expect([status, stderr]).toEqual([127, expect.stringContaining("macOS does not have this")]);
+  },
+);
+
+test("a portable use of the same tool works", () => {
+  expect(spawnSync("sh", ["-c", "find . -prune"], { encoding: "utf8" }).stdout).toBe(".\n");
+});
