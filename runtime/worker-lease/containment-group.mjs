@@ -14,8 +14,8 @@ import { describe } from "./log.mjs";
 
 /** Its value differs with each start. */
 const MARK = "WORKER_LEASE_RUN";
-/** The watchdog is no child of the command, and outlasts a signal to the whole group. */
-const WATCHDOG = `exec 8<&0; ( (trap '' HUP INT TERM USR1 USR2; read -r _ <&8; kill -KILL 0) >/dev/null 2>&1 3>&- & ); exec "$@" </dev/null 8<&-`;
+/** The watchdog is no child of the command, and outlasts a signal to the whole group. A shell of its own, so that ps does not show it as a second worker. */
+const WATCHDOG = `exec 8<&0; ( (trap '' HUP INT TERM USR1 USR2; exec /bin/sh -c 'read -r _; kill -KILL 0' <&8) >/dev/null 2>&1 3>&- & ); exec "$@" </dev/null 8<&-`;
 /** ps takes some 50 ms on a laptop. */
 const LOOK_EVERY_MS = 20;
 /** When dying takes longer than this, log what we wait for. */

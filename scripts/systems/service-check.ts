@@ -61,7 +61,7 @@ function explainError(service: Service, error: unknown): Outcome {
     case "name":
       return service.public
         ? explainNoEgress(service, error)
-        : fail(error.message, `${correct}make this machine resolve the name: getent hosts ${hostname}`);
+        : fail(error.message, `${correct}make this machine resolve the name: ping -c 1 ${hostname}`);
     case "timeout":
     case "unrouted":
       return service.public

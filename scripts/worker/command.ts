@@ -8,6 +8,7 @@ import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT } from "../command/exit-codes";
 import { openClaims } from "../procedure/open-claims";
+import { refuseForeignApp } from "../systems/foreign-app";
 import { unleasedWorkers } from "../systems/legacy/connect";
 import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
@@ -96,6 +97,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
           const commands = leaseCommands(env);
           const say = json ? () => undefined : write;
           say(`The worker of "${env.name}" is to be given to ${to}, by Consul at ${address}`);
+          if (to === "nomad" && env.nomad.adopt) await refuseForeignApp(env, connection.nomad("cutover-operator"));
           const result = await giveWorker(sources, to, {
             commands,
             legacyWorkerStopped,

@@ -49,6 +49,14 @@ test.each([
   expect(pids.filter(isAlive)).toEqual([]);
 });
 
+test("the watchdog does not look like a second worker", () => {
+  const group = String(spawnSync("ps", ["-A", "-ww", "-o", "pgid=", "-o", "args="]).stdout)
+    .split("\n")
+    .filter((line) => Number.parseInt(line, 10) === pids[0]);
+  expect(group).toHaveLength(3);
+  expect(group.filter((line) => line.includes("child_process"))).toHaveLength(1);
+});
+
 test("the group dies with the lease program", async () => {
   holder.kill("SIGKILL");
   const group = pids.slice(0, 2);

@@ -79,6 +79,11 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
     /^inconclusive: .*connections/,
     { workers: async () => ({ seen: [{ ...WORKER, exchangeSockets: undefined }], hidden: [] }) },
   ],
+  [
+    "foreign-app",
+    /^inconclusive: default\/worker/,
+    { requireNoForeignApp: () => Promise.reject(new Error("default/worker")) },
+  ],
   ["consul-rights", /^fail: .*gvfx\/traffic/, { unwritableKeys: async () => ["gvfx/traffic"] }],
 ])("planted: what a later step needs is missing: %s %s", async (id, outcome, planted) => {
   expect((await checks(undefined, planted))[id]).toMatch(outcome);

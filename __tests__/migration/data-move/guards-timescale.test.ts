@@ -22,6 +22,13 @@ describe("the database of TIMESCALE_URL", () => {
     expect(JSON.stringify([said, state.evidence])).not.toContain("app:pw");
   });
 
+  test("names what only Timescale can run, and keeps the list in the record", async () => {
+    const world = timescaleWorld();
+    world.faults.leftBehind = ["continuous aggregate public.hourly"];
+    await moved(world);
+    expect(world.state.evidence.record).toContain('"leftBehind":["continuous aggregate public.hourly"]');
+  });
+
   describe("whose address another file sets than CONVEX_URL's", () => {
     const inAnotherFile = (): FakeWorld => {
       const world = new FakeWorld().withTimescale();

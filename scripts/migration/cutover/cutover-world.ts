@@ -12,6 +12,7 @@ import { runScript, type SshTarget } from "../../systems/ssh";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
+import { refuseForeignApp } from "../../systems/foreign-app";
 import { LEGACY } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-rights";
 import { borrowClaim } from "../downtime";
@@ -121,9 +122,18 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
       machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: on(machine) })),
       exchange: exchangeHosts(env.tuning.worker),
     });
+  const lease = workerLease(leaseAccess(connection).sources, leaseCommands(env));
+  const requireNoForeignApp = () => refuseForeignApp(env, connection.nomad("cutover-operator"));
   return {
     legacy: legacyHost,
-    lease: workerLease(leaseAccess(connection).sources, leaseCommands(env)),
+    lease: {
+      ...lease,
+      async give(to, ...rest) {
+        // Again here: a run that is resumed does not repeat its preflight.
+        if (to === "nomad") await requireNoForeignApp();
+        return lease.give(to, ...rest);
+      },
+    },
     async switches() {
       const [owner, traffic, sections] = await Promise.all(
         [paths.workerOwner, paths.traffic, paths.sections].map(read),
@@ -140,6 +150,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
           workers,
+          ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
           unwritableKeys: () =>
             findUnwritableKeys(kv, [paths.workerOwner, paths.traffic, paths.sections, `${paths.evidence}/watch`]),
           ...(env.egress

@@ -14,6 +14,8 @@ export interface PreflightOptions {
   readonly workers: () => Promise<Workers>;
   /** Of the Consul keys that a cutover and a rollback set, those that the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
+  /** For an adopted cluster. @throws when the app runs there as jobs of its own */
+  readonly requireNoForeignApp?: () => Promise<void>;
   /** Addresses that the exchange allows for the API key, and the one from which legacy trades now; left out where any will do. */
   readonly egress?: { readonly addresses: readonly string[]; readonly legacy: () => Promise<string | undefined> };
   /** Command with which an operator looks at the legacy host. */
@@ -27,6 +29,7 @@ export async function preflightChecks({
   legacy,
   workers,
   unwritableKeys,
+  requireNoForeignApp,
   egress,
   seeLegacy,
 }: PreflightOptions): Promise<Checked[]> {
@@ -79,6 +82,18 @@ export async function preflightChecks({
           : fail(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
       }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
     },
+    ...(requireNoForeignApp
+      ? [
+          {
+            id: "foreign-app",
+            title: "Nomad: the app does not run as foreign jobs",
+            outcome: await judged(
+              () => requireNoForeignApp().then(() => pass("no such job")),
+              "see: nomad job status -namespace '*'",
+            ),
+          },
+        ]
+      : []),
     ...(egress
       ? [
           {
