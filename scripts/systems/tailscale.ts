@@ -15,16 +15,19 @@ export const TAILSCALE_API = "https://api.tailscale.com";
 export type TailscaleCredentials =
   { readonly apiKey: string } | { readonly clientId: string; readonly clientSecret: string };
 
-const deviceSchema = z.object({
-  name: z.string(),
-  hostname: z.string(),
-  addresses: z.array(z.string()),
-  authorized: z.boolean(),
-  keyExpiryDisabled: z.boolean(),
-  expires: z.string().optional(),
-  clientVersion: z.string().optional(),
-  tags: z.array(z.string()).optional(),
-});
+/** An expiry at Go's zero time means none: headscale reports that for a node without one. */
+const deviceSchema = z
+  .object({
+    name: z.string(),
+    hostname: z.string(),
+    addresses: z.array(z.string()),
+    authorized: z.boolean(),
+    keyExpiryDisabled: z.boolean(),
+    expires: z.string().optional(),
+    clientVersion: z.string().optional(),
+    tags: z.array(z.string()).optional(),
+  })
+  .transform((device) => (device.expires?.startsWith("0001-") ? { ...device, keyExpiryDisabled: true } : device));
 export type TailnetDevice = z.output<typeof deviceSchema>;
 
 const validationSchema = z.object({
@@ -45,6 +48,13 @@ export class TailscaleDenied extends Error {
 
 const tokenSchema = z.object({ access_token: z.string(), scope: z.string().optional() });
 type AccessToken = z.output<typeof tokenSchema>;
+
+/** headscale sends its policy as it was written: HuJSON, which has comments and trailing commas. */
+function standardJson(text: string): string {
+  return text
+    .replace(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, "$1")
+    .replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g, "$1");
+}
 
 export class TailscaleClient {
   private token: Promise<AccessToken> | undefined;
@@ -123,7 +133,7 @@ export class TailscaleClient {
     // 404: Tailscale hides a tailnet from clients that may not see it.
     if ([401, 403, 404].includes(response.status)) throw new TailscaleDenied(response.status, what);
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
-    return json(response, what);
+    return json({ ...response, text: standardJson(response.text) }, what);
   }
 
   private async send(path: string, options: RequestOptions): Promise<HttpResponse> {

@@ -70,6 +70,14 @@ test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
   expect(await check(id)).toMatchObject({ verdict: "fail", detail: expect.stringMatching(detail) });
 });
 
+test("headscale's policy is read as HuJSON, and its zero time as no expiry", async () => {
+  state.policy =
+    '{ // "grants"\r\n "note": "a, } // b", /* c, */ "acls": [{ "src": ["*"], "dst": ["*:*"], }, // d\n ], }';
+  expect(await check("policy")).toMatchObject({ verdict: "fail", detail: expect.stringContaining("has a rule") });
+  state.devices[3].expires = "0001-01-01T00:00:00Z";
+  expect(await check("legacy.key")).toEqual({ verdict: "pass", detail: "does not expire" });
+});
+
 test("an OAuth client needs its tag in the environment file", async () => {
   expect(await check("client-tag", withTailnet({ oauthClientTag: undefined }))).toMatchObject({ verdict: "fail" });
 });

@@ -301,10 +301,11 @@ test("an environment without a tailnet has none of these checks", () => {
 });
 
 test("Tailscale validates the live policy merged with the platform's", async () => {
-  state.policy = { Groups: { "group:family": ["a@example.com"] }, grants: [] };
+  const live = { Groups: { "group:family": ["a@example.com"] }, grants: [] };
+  state.policy = live;
   await check("policy");
   const posted = double.requests.find(({ path }) => path.endsWith("acl/validate"));
-  expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, state.policy))));
+  expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, live))));
 });
 
 test("headscale has split DNS in its configuration, and is not asked for it", () => {

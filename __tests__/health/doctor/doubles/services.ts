@@ -201,14 +201,15 @@ export function device(name: string, address: string, tags?: string[]): Tailscal
     addresses: [address, "fd7a:115c:a1e0::1"],
     authorized: true,
     keyExpiryDisabled: true,
-    expires: "0001-01-01T00:00:00Z",
+    expires: "2027-05-01T00:00:00Z",
     ...(tags ? { tags } : {}),
   };
 }
 
 export interface TailscaleState {
   devices: TailscaleDevice[];
-  policy: Record<string, unknown>;
+  /** Text is sent as it is, as by headscale. */
+  policy: Record<string, unknown> | string;
   /** What validation says; empty accepts. */
   fault: { message: string; data?: { user: string; errors: string[] }[] } | undefined;
   splitDns: Record<string, string[]>;
