@@ -26,7 +26,7 @@ export function legacyMachine(
   { consul, dataPlane, legacy, nodes }: Environment,
   made: { readonly image: string; readonly login: LabSsh; readonly nodes: Readonly<Record<string, LabMachine>> },
 ): LabMachine {
-  const { exchange, legacySshPort } = network.lab;
+  const { exchange, existing, legacySshPort } = network.lab;
   const { node } = legacy.host;
   return new LabMachine(scope, "legacy", {
     ...network,
@@ -46,6 +46,7 @@ export function legacyMachine(
             LEGACY_PORT_RL_SERVICE: String(legacy.ports.rlService),
             LEGACY_PORT_CONVEX: new URL(legacy.convexUrl).port,
           }),
+      ...(existing ? { LEGACY_SYSTEM: "macos" } : {}),
       LEGACY_ENV_BINGX_BASE_URL: `http://${exchange.tailnetAddress}:${exchange.port}`,
       LEGACY_ENV_BINGX_WS_URL: `ws://${exchange.tailnetAddress}:${exchange.port}/ws`,
     },
