@@ -163,7 +163,7 @@ describe("Consul's servers", () => {
   const pem = "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n";
   writeFileSync(made, pem);
   afterAll(() => rmSync(folder, { recursive: true }));
-  const delivered = (fallback: EnvironmentInput["lease"]["fallback"], input = production) =>
+  const delivered = (fallback: EnvironmentInput["lease"]["fallback"], input: EnvironmentInput = production) =>
     workerJob(withFallback(input, fallback), pinned).group.tasks[0].templates;
 
   test("are trusted by the environment's own authority", () => {

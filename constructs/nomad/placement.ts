@@ -1,4 +1,5 @@
 /** Where groups may run. */
+import { APP_NODE_META } from "../../contracts/identity";
 import { NODE_CLASS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { Constraint } from "./spec";
@@ -13,7 +14,7 @@ export function notOnWitness(): Constraint {
 
 /** On the two app nodes. An adopted cluster has other clients, and node classes of its own. */
 export function onAppNodes({ nomad }: Pick<Environment, "nomad">): Constraint[] {
-  const marked: Constraint = { attribute: "${meta.gvfx_role}", operator: "=", value: "app" };
+  const marked: Constraint = { attribute: `\${meta.${APP_NODE_META.key}}`, operator: "=", value: APP_NODE_META.value };
   return nomad.adopt ? [notOnWitness(), marked] : [notOnWitness()];
 }
 
