@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { App } from "cdktf";
+import { App, TerraformStack, Testing } from "cdktf";
 import { jobViolations } from "../../constructs/guardrails/rules";
 import { variablesRead } from "../../constructs/guardrails/templates";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
@@ -11,6 +11,7 @@ import { requireSecretsDelivered } from "../../constructs/jobs/secret-delivery";
 import { secretEnvTemplate } from "../../constructs/jobs/templates";
 import { renderJob } from "../../constructs/nomad/render";
 import { secretReaderRules } from "../../constructs/secrets/variable-workloads";
+import { VaultWorkloads } from "../../constructs/secrets/vault-workloads";
 import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
@@ -106,4 +107,12 @@ test("all four stacks pass the guardrails without Vault, and foundation grants t
   } finally {
     rmSync(outdir, { recursive: true, force: true });
   }
+});
+
+test("an existing Vault mount is neither created nor destroyed, also without protect", () => {
+  const stack = new TerraformStack(Testing.app(), "vault");
+  const props = { namespace: "gvfx", consulDomain: "consul", raftSnapshots: false, protect: false };
+  new VaultWorkloads(stack, "vault", { ...everything.vault!, ...props, existingKvMount: true });
+  const { resource } = JSON.parse(Testing.synth(stack)) as { resource: { vault_mount: object } };
+  expect(Object.values(resource.vault_mount)).toMatchObject([{ count: 0, lifecycle: { prevent_destroy: true } }]);
 });

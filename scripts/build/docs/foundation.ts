@@ -16,7 +16,11 @@ interface Row {
 export const FOUNDATION_ROWS: readonly Row[] = [
   {
     thing: "Tailnet policy: tags, grants, tests; merged into the operator's at plan time",
-    addresses: ["tailscale_acl.tailnet_policy", "data.tailscale_acl.tailnet_live-policy"],
+    addresses: [
+      "tailscale_acl.tailnet_policy",
+      "data.tailscale_acl.tailnet_live-policy",
+      "data.tailscale_devices.tailnet_all-devices",
+    ],
   },
   { thing: "The policy as it was found, to restore it", addresses: ["terraform_data.tailnet_policy-as-found"] },
   {
@@ -165,6 +169,7 @@ export function foundationPage(stack: Addressed): string {
     "Each part of the design with its Terraform address in production.",
     "The addresses help to read a plan, with `terraform state show`, and with `-target` in an emergency.",
     "Legacy's lease and the cutover operator's identity are in the cutover stack.",
+    "Without Vault, one policy a job (`variable-workloads`) takes the place of the Vault rows, and no Vault credential is needed.",
     "",
     "| thing | Terraform address |",
     "|---|---|",
