@@ -14,7 +14,7 @@ import { labAccess } from "../../scripts/systems/lab/credentials";
 import { fingerprint } from "../../scripts/systems/ssh";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
-import { onLaptop, prepareLaptop, type } from "./laptop";
+import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
 import { check, log, secondsSince, step } from "./sequence";
 import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
 
@@ -41,6 +41,7 @@ function readReadmeCommands(): string[] {
 /** The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. */
 function initFlags(): string {
   const { images, resources, rollout, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy } = input;
+  const { app: _app, timescale: _timescale, ...moveSettings } = dataMove;
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
     "dataPlane.postgres": dataPlane.postgres,
@@ -50,7 +51,7 @@ function initFlags(): string {
     tuning,
     coverage,
     alerts,
-    dataMove,
+    ...Object.fromEntries(Object.entries(moveSettings).map(([name, value]) => [`dataMove.${name}`, value])),
     cutover,
   };
   return [
@@ -160,8 +161,9 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   step("data move, from a legacy host on its macOS code path", 12, async () => {
-    expect((await inMachine("legacy", "runuser", "-l", "trader", "-c", "uname")).output).toContain("Darwin");
-    await type(`${GVFX} data move`);
+    const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
+    expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
+    await type(`${GVFX} data move --app-source ${APP_CHECKOUT}`);
     await ticks().expectOneWorker("legacy");
     await onLaptop(`${GVFX} data backfill --gold --fresh`, { accept: [0, 1] });
     await onLaptop(`${GVFX} data coverage --gold --wait 4m`);

@@ -10,6 +10,8 @@ import { log } from "./sequence";
 
 const LAPTOP = containerName("operator");
 const CLONE = "/root/platform";
+/** Stands for a checkout of the app: it has the stand-ins for its Convex functions. */
+export const APP_CHECKOUT = "/root/app";
 const PROFILE = "/root/operator.sh";
 
 /** Pipes the output of a shell command on this machine into one on the laptop. */
@@ -36,6 +38,7 @@ export async function prepareLaptop(): Promise<void> {
     "cat >/root/.terraformrc",
     'provider_installation {\n  filesystem_mirror {\n    path = "/root/providers"\n  }\n}\n',
   );
+  await send("tar -c -C lab/convex-app .", `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q --allow-empty -m stand-ins`);
 
   const { consul, sshPrivateKey } = labAccess(environment);
   const profile = `export SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false

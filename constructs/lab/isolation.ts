@@ -38,7 +38,7 @@ function routeReplies(lab: Lab, published: readonly { readonly port: number }[])
   ];
 }
 
-/** Upstream for the engine's resolver, in place of the host's. Nothing answers there, so only the network's own names resolve. */
+/** Upstream for the engine's resolver, in place of the host's. It knows no name, or does not answer, so only the network's own names resolve. */
 export function isolatedResolver(lab: Lab): string {
-  return containerAddress(lab, lab.exchange.tailnetAddress);
+  return containerAddress(lab, lab.existing?.releases ?? lab.exchange.tailnetAddress);
 }

@@ -10,6 +10,7 @@ import {
 import { UserError } from "../../command/errors";
 import type { Variables } from "../../command/io";
 import { parseList } from "../../command/options";
+import { withoutStartupOutput } from "../../systems/legacy/shell";
 import { SshFailure, type SshTarget } from "../../systems/ssh";
 import {
   commonValue,
@@ -210,10 +211,11 @@ async function discoverNomad(
 
 /** The first deploy does not need the checkout, so not finding it is only noted. */
 async function discoverCheckout(context: Discovery, target: SshTarget): Promise<Checkout | undefined> {
+  const onLegacy = withoutStartupOutput((script) => context.script(target, script));
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
-    const found = parseCheckouts(await context.script(target, FIND_CHECKOUTS));
+    const found = parseCheckouts(await onLegacy(FIND_CHECKOUTS));
     if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
     folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
   }
@@ -221,7 +223,7 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
     note("Before the data move, set legacy.checkout and dataMove.app.");
     return undefined;
   }
-  const checkout = parseCheckout(await context.script(target, checkoutScript(folder.replace(/^~\//, ""))));
+  const checkout = parseCheckout(await onLegacy(checkoutScript(folder.replace(/^~\//, ""))));
   if (!checkout)
     throw new UserError(`${folder} on ${target.name} is no checkout of the app.\nFix: correct --legacy-checkout`);
   say(`Legacy: ${checkout.folder} on ${target.name}`);

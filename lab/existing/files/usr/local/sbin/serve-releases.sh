@@ -1,6 +1,8 @@
 #!/bin/sh
 # A double of HashiCorp's release site: serves this image's Nomad and Consul as archives, with their checksums.
 set -eu
+# Also the machines' upstream resolver. It knows no name, and says so.
+dnsmasq --no-resolv --address=/#/
 for program in nomad consul; do
   version=$("$program" version | sed -n '1s/.* v//p')
   archive=${program}_${version}_linux_$(dpkg --print-architecture).zip
