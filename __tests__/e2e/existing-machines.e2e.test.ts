@@ -62,12 +62,14 @@ function initFlags(): string {
   ].join(" ");
 }
 
+async function readDoctorsFindings(): Promise<{ id: string; verdict: string; mend?: string }[]> {
+  const { checks } = JSON.parse((await onLaptop(`${GVFX} doctor --json`, { accept: [0, 1, 3] })).output);
+  return checks.filter(({ verdict }: { verdict: string }) => verdict !== "pass");
+}
+
 /** Runs on each node the script that doctor prints for it. @returns on how many */
 async function applyDoctorsFixes(suffix: string): Promise<number> {
-  const report = JSON.parse((await onLaptop(`${GVFX} doctor --json`, { accept: [0, 1, 3] })).output);
-  const failed = (report.checks as { id: string; verdict: string; mend?: string }[]).filter(
-    ({ id, verdict }) => id.endsWith(suffix) && verdict === "fail",
-  );
+  const failed = (await readDoctorsFindings()).filter(({ id, verdict }) => id.endsWith(suffix) && verdict === "fail");
   for (const { id, mend } of failed) {
     const script = mend!.slice(mend!.indexOf("\n") + 1);
     log(`${id}: ${mend}`);
@@ -114,11 +116,12 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(commands[1], { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
-    await type(commands[1]);
-    theirs = await readTheirs();
+    // The disk is the host's, which all machines share.
+    expect((await readDoctorsFindings()).filter(({ id }) => !/\.(fsync|disk)$/.test(id))).toEqual([]);
   });
 
   step("deploy reaches a healthy platform", 30, async () => {
+    theirs = await readTheirs();
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
     await onLaptop("cat >/root/secrets.env", { input: secrets });
     const output = await type(`${commands[2]} --yes --dotenv /root/secrets.env`);
