@@ -18,6 +18,7 @@ import {
 import { bundleText, nodeBundle } from "../../constructs/cluster/bundle";
 import type { ClusterNode } from "../../constructs/cluster/node";
 import { Duration } from "../../contracts/units";
+import type { EnvironmentInput } from "../../environments/schema";
 import { cluster, existing, secretsOf, type Cluster } from "./cluster";
 
 /** A script counts whole seconds. */
@@ -39,7 +40,9 @@ const sha256 = (text: string): string => createHash("sha256").update(text).diges
 const SYSTEMCTL = `
 case $1 in
   is-active) shift; [ "$1" = --quiet ] && shift; [ -e "$WORLD/active.$1" ] ;;
-  show) case $3 in MainPID) if [ -e "$WORLD/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$WORLD/unit.$5" ;; esac ;;
+  is-enabled) echo enabled ;;
+  stop) echo "stop $2 $(grep -h ^Kill "$WORLD/../run/systemd/system/$2.d"/* | xargs)" >>"$WORLD/log"; rm -f "$WORLD/active.nomad"; echo '4026 1 /sbin/init' >"$WORLD/processes" ;;
+  show) case $3 in KillMode) echo process ;; MainPID) if [ -e "$WORLD/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$WORLD/unit.$5" ;; esac ;;
   restart)
     echo "restart $2" >>"$WORLD/log"
     rm -f "$WORLD/active.$2"
@@ -47,6 +50,14 @@ case $1 in
     touch "$WORLD/active.$2"
     [ "$2" != nomad ] || { touch "$WORLD/healthy.$SELF"; [ -e "$WORLD/peers.$SELF" ] || printf '[]' >"$WORLD/peers.$SELF"; } ;;
   *) echo "$*" >>"$WORLD/log" ;;
+esac`;
+
+const PS = `
+case $* in
+  -e*) cat "$WORLD/processes" ;;
+  *unit=*) cat "$WORLD/former-unit" ;;
+  *args=*) cut -d ' ' -f 3- "$WORLD/processes" ;;
+  *) echo " 4026" ;;
 esac`;
 
 const CURL = `
@@ -62,6 +73,11 @@ answer() { if [ -n "$output" ]; then cat "$1" >"$output"; else cat "$1"; fi; }
 echo "curl $*" >>"$WORLD/commands"
 case $url in
   *.zip) [ -e "$WORLD/downloads" ] || exit 22; echo "download $url" >>"$WORLD/log"; case $url in *nomad*) answer "$WORLD/nomad.zip" ;; *) answer "$WORLD/consul.zip" ;; esac ;;
+  http://*:4646/*)
+    case $* in *PUT*) echo "put $*" >>"$WORLD/log"; exit ;; esac
+    file=$WORLD/api$(echo "$url" | sed 's|.*:4646/v1||; s|?.*||; s|/|.|g')
+    if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$WORLD/refusal" ;; esac; exit 22; fi ;;
+  *:8500/v1/agent/self) cat >/dev/null; cat "$WORLD/consul-self" ;;
   */v1/status/peers*) [ -e "$WORLD/peers.$host" ] || exit 7; answer "$WORLD/peers.$host" ;;
   *:8500/v1/status/leader) [ -e "$WORLD/consul" ] || exit 22; echo '"100.64.0.21:8300"' ;;
   *:8500/v1/agent/health/*) cat >>"$WORLD/asked"; [ -e "$WORLD/consul" ] || exit 22 ;;
@@ -77,18 +93,24 @@ export class NodeDouble {
   private readonly bin = join(this.root, "bin");
   readonly cluster: Cluster;
 
-  constructor(readonly node: ClusterNode["name"] = "server-1") {
+  constructor(
+    readonly node: ClusterNode["name"] = "server-1",
+    edit: (input: EnvironmentInput) => void = () => undefined,
+  ) {
     this.cluster = cluster(
       existing((input) => {
         input.versions.nomad.sha256 = sha256(NOMAD_PROGRAM);
         input.versions.consul.sha256 = sha256(CONSUL_PROGRAM);
+        edit(input);
       }),
     );
     mkdirSync(this.world);
     const tool = (name: string, body: string) => this.write(`bin/${name}`, `#!/bin/sh\n${body}\n`, 0o755);
     tool("systemctl", SYSTEMCTL);
     tool("curl", CURL);
-    tool("ps", 'case $1 in -e) cat "$WORLD/processes" ;; *) echo " 4026" ;; esac');
+    tool("ps", PS);
+    tool("sync", ":");
+    this.set("consul-self", JSON.stringify({ Config: { NodeName: node } }));
     this.set("processes", "4026 1 /sbin/init\n");
     tool("id", "echo 0");
     tool("chown", ":");
@@ -153,12 +175,17 @@ export class NodeDouble {
       path: this.root + file.path,
     }));
     this.write(".gvfx-rollout/bundle", edit(bundleText(files)));
-    this.unset("log");
     const script = [
       applyHead(mode),
       applySettings(env, this.self, all, { ...TIMINGS, ...timings }, this.root),
       APPLY_BODY,
     ].join("\n");
+    return this.shell(script);
+  }
+
+  /** Runs any script on the node. */
+  async shell(script: string) {
+    this.unset("log");
     const shell = spawn("/bin/sh", ["-s"], {
       env: { PATH: `${this.bin}:/usr/bin:/bin`, WORLD: this.world, SELF: this.self.address },
     });

@@ -19,7 +19,7 @@ import type { AppClusterNode, ClusterNode } from "./node";
 export type Block = Readonly<Record<string, unknown>>;
 
 /** A node that takes over in a failover must not wait for a registry that may be gone too; three minutes is the default. */
-const IMAGE_DELAY = Duration.days(30);
+export const IMAGE_DELAY = Duration.days(30);
 /** How long ended allocations, deployments and evaluations are kept. */
 const KEPT = Duration.days(3);
 /** Identities are exchanged for a token at once and renewed by Nomad; an hour bounds what a leaked one is worth. */

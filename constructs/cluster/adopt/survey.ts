@@ -17,6 +17,7 @@ const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|n
 export function adoptionSettings(env: Environment, name: string, root: string = ""): Readonly<Record<string, string>> {
   const { nomad, nodes, witness, versions } = env;
   if (!nomad.adopt) return {};
+  const { credentials } = env.images.registry;
   const addresses = new Map([...nodes, witness].map((node) => [node.name, node.tailnetAddress]));
   if (witness.tailnetAddress === undefined)
     throw new Error(
@@ -35,6 +36,7 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
     nomad_version: versions.nomad.version,
     kept: root + ADOPTION_STATE,
     adopted_config: root + adoptedConfigDir(env),
+    registry_file: credentials.delivery === "node-file" ? root + credentials.path : "",
     root,
   };
 }
@@ -149,6 +151,8 @@ survey_agent() {
   pool=$(setting 'Client\.NodePool')
   [ "$runs_jobs" = no ] || [ -z "$pool" ] || [ "$pool" = default ] ||
     problem "it is in node pool $pool, and the platform's jobs run in the default pool" "Remove client.node_pool from its configuration and restart it"
+  [ "$runs_jobs" = no ] || [ -z "$registry_file" ] || [ -f "$registry_file" ] ||
+    problem "$registry_file is missing, so no job could pull an image" "Put the registry's credentials there, or change images.registry.credentials"
   config_files | while IFS= read -r file; do
     [ -r "$file" ] || problem "its configuration file $file no longer exists" "Restart the agent, so that it runs with the files that are there"
     printf 'file\t%s\n' "$file"

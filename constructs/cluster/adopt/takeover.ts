@@ -1,4 +1,5 @@
 /** Shell: keeps what adoption replaces, carries the former configuration over, and switches agents. */
+import { IMAGE_DELAY } from "../nomad-agent";
 import { KILL_AGENT, ROLLBACK } from "./rollback";
 
 const KEEP = String.raw`
@@ -65,6 +66,13 @@ keep() {
  * exceptions that are handled here: a later file cannot turn a switch off, and a plugin's block replaces the earlier one whole.
  */
 const CARRY_OVER = String.raw`
+# Nomad 2.0 reports a plugin's configuration with its defaults, and with null for what is unset, which it does not read back.
+without_nulls() {
+  awk '{ sub(/,$/, "") } /": null$/ { next }
+    { if (held != "") print held (held ~ /[{[]$/ || $0 ~ /^ *[]}]$/ ? "" : ","); held = $0 }
+    END { if (held != "") print held }'
+}
+
 carry_over() {
   rm -rf "$adopted_config"
   (umask 022 && mkdir -p "$(dirname "$adopted_config")")
@@ -78,14 +86,14 @@ carry_over() {
   done
   # Without a plugin block, the client options in the platform's file apply.
   index=$(printf '%s\n' "$self" | sed -n 's/^config\.Plugins\.\([0-9]*\)\.Name=docker$/\1/p')
-  docker=$(printf '%s\n' "$self_json" | flatten "config.Plugins.$index.Config")
+  docker=$(printf '%s\n' "$self_json" | flatten "config.Plugins.$index.Config" | without_nulls)
   [ -n "$docker" ] && [ "$runs_jobs" = yes ] || return 0
   {
     printf '{ "plugin": [{ "docker": [{ "config": [{\n'
     printf '%s\n' "$docker_settings" | while read -r key value; do
-      printf '%s\n' "$self" | grep -q "^config\.Plugins\.$index\.Config\.$key[.=]" || printf '"%s": %s,\n' "$key" "$value"
+      printf '%s\n' "$self" | grep -v '=null$' | grep -q "^config\.Plugins\.$index\.Config\.$key[.=]" || printf '"%s": %s,\n' "$key" "$value"
     done
-    printf '%s\n}] }] }] }\n' "$docker"
+    printf '%s\n}] }] }] }\n' "$docker" | sed 's/"image_delay": "3m"/"image_delay": "${IMAGE_DELAY}"/'
   } >"$adopted_config/999-docker.json"
 }
 

@@ -1,0 +1,207 @@
+/** Adoption's scripts under a real shell, against doubles of the node and its former agent. */
+import { formatAdoptionPlan, parseSurveys, surveyScript, type AdoptionPlan } from "../../scripts/deploy/adopt/plan";
+import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./former-agent-double";
+import { NodeDouble } from "./node-double";
+
+const KEPT = "var/lib/gvfx-adoption";
+const UNIT = "etc/systemd/system/nomad.service";
+const nodes: NodeDouble[] = [];
+afterAll(() => nodes.forEach((node) => node.remove()));
+
+function track<Node extends NodeDouble>(node: Node): Node {
+  nodes.push(node);
+  return node;
+}
+
+async function survey(node: NodeDouble): Promise<AdoptionPlan | undefined> {
+  const { env } = node.cluster;
+  const { status, output } = await node.shell(surveyScript(env, "server-1", node.root));
+  expect(status).toBe(0);
+  return parseSurveys(env, { "server-1": output.split("\n") });
+}
+
+async function switched(node: FormerAgentDouble = track(new FormerAgentDouble())): Promise<FormerAgentDouble> {
+  expect((await node.run("prepare")).stderr).toBe("");
+  expect((await node.run("start")).stderr).toBe("");
+  return node;
+}
+
+test.concurrent("the plan lists foreign jobs, clients and what plain RPC costs", async () => {
+  const plan = (await survey(track(new FormerAgentDouble())))!;
+  expect(plan).toMatchObject({
+    problems: [],
+    agents: [{ node: "server-1", name: "server-1", version: "2.0.5", unit: "nomad.service" }],
+    jobs: [{ id: "default/site", nodes: ["laptop"] }],
+    clients: [{ name: "laptop", address: "100.64.0.14", status: "ready" }],
+  });
+  expect(formatAdoptionPlan(plan).join("\n")).toMatch(/default\/site on laptop[^]*port 4647[^]*Downtime/);
+});
+
+const refuseWith = (status: number) => (node: FormerAgentDouble) => {
+  node.unset("api.agent.self");
+  node.set("refusal", `HTTP/1.1 ${status} Refused\r\n`);
+};
+
+test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
+  ["nomad.region to eu", (node) => node.agent({ Region: "eu" })],
+  ["nomad.datacenter to home", (node) => node.agent({ Datacenter: "home" })],
+  ["nomad.dataDir to /opt/nomad/data", (node) => node.agent({ DataDir: "/opt/nomad/data/" })],
+  ["cannot be downgraded", (node) => node.agent({}, "2.0.10")],
+  ["too old", (node) => node.agent({}, "1.9.7")],
+  ["ACLs enabled", refuseWith(403)],
+  ["uses TLS", refuseWith(400)],
+  ["workload identities", (node) => node.agent({ Vaults: [{ Enabled: true }] })],
+  ["node pool gpu", (node) => node.agent({ Client: { NodePool: "gpu" } })],
+  ["would be lost: meta", (node) => node.set("processes", "4026 7 nomad agent -config=/etc/nomad.d -meta a=b\n")],
+  ["systemd service", (node) => node.set("former-unit", "session-1.scope\n")],
+  ["Raft peers", (node) => node.set("api.status.peers", '["100.64.0.11:4647"]')],
+  ["not healthy", (node) => node.unset("api.operator.autopilot.health")],
+  ["client nas", (node) => node.respond("nodes", [{ Address: "100.64.0.15", Name: "nas", Status: "ready" }])],
+  ["could not be listed", (node) => node.unset("api.job.site")],
+  ["no job could pull", (node) => node.delete("etc/nomad.d/registry.json")],
+  ["Nomad job default/gvfx-worker.", (node) => node.job("gvfx-worker")],
+  ["Nomad job default/bot.", (node) => node.job("bot", { args: ["run", "src/jobs/worker.ts"] })],
+  ["in namespace gvfx", (node) => node.job("site", {}, { Namespace: "gvfx" })],
+  [
+    "selects nodes by name",
+    (node) => {
+      node.agent({}, "2.0.5", "old");
+      node.job("site", { Constraints: [{ LTarget: "${node.unique.name}" }] });
+    },
+  ],
+])("refuses before any change: %s", async (message, arrange) => {
+  const node = track(new FormerAgentDouble());
+  arrange(node);
+  const { status, stderr, log } = await node.run("prepare");
+  expect(stderr).toContain(message);
+  expect([status, log, node.has(KEPT), node.has("var/lib/gvfx-rollout")]).toEqual([1, [], false, false]);
+});
+
+test.concurrent("a stopped job of the app is no obstacle", async () => {
+  const node = track(new FormerAgentDouble());
+  node.job("gvfx-worker", {}, { Status: "dead" });
+  expect((await survey(node))?.problems).toEqual([]);
+});
+
+test.concurrent("changes nothing without a snapshot", async () => {
+  const node = track(new FormerAgentDouble());
+  node.set("api.operator.snapshot", "cut off");
+  const { status, log } = await node.run("prepare");
+  expect([status, log, node.has("etc/nomad.d/adopted")]).toEqual([1, [], false]);
+});
+
+test.concurrent("keeps the former files, switches without ending tasks, and then settles", async () => {
+  const node = track(new FormerAgentDouble());
+  const prepared = await node.run("prepare");
+  expect(prepared.log).toEqual([expect.stringContaining('"MinQuorum":3')]);
+  expect([node.read(UNIT), node.read(`${KEPT}/files${node.root}/${UNIT}`)]).toEqual(["former unit", "former unit"]);
+  expect(node.has(`${KEPT}/raft.snap`)).toBe(true);
+  expect(node.read("etc/nomad.d/adopted/101-nomad.hcl")).toBe(FORMER_CONFIG.replace("true", "false"));
+  expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
+    { volumes: [{ enabled: true }], gc: [{ image: false }], auth: [{ config: "/etc/nomad.d/registry.json" }] },
+  ]);
+
+  const { log } = await node.run("start");
+  expect(log.filter((line) => /^(stop|restart)/.test(line))).toEqual([
+    "stop nomad.service KillMode=process KillSignal=SIGKILL",
+    "restart nomad",
+  ]);
+  const failoverTtl = (): string => JSON.parse(node.read("etc/nomad.d/agent.json")).server.failover_heartbeat_ttl;
+  expect(failoverTtl()).toBe("1h");
+
+  node.formed();
+  expect((await node.run("turn")).restarts).toEqual(["nomad"]);
+  expect(failoverTtl()).toBe("31s");
+  expect(await survey(node)).toBeUndefined();
+});
+
+test.concurrent("carries over a Docker plugin block as Nomad 2.0 reports it", async () => {
+  const node = track(new FormerAgentDouble());
+  const volumes = { enabled: true, selinuxlabel: null };
+  const Config = { auth: null, gc: { image_delay: "3m" }, allow_caps: ["chown", "net_raw"], volumes, tls: null };
+  node.agent({ Plugins: [{ Config, Name: "docker" }] });
+  await node.run("prepare");
+  expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
+    {
+      auth: [{ config: "/etc/nomad.d/registry.json" }],
+      gc: { image_delay: "720h" },
+      allow_caps: ["chown", "net_raw"],
+      volumes: { enabled: true },
+    },
+  ]);
+});
+
+test.concurrent("resumes when the others have switched and the former cluster has no leader", async () => {
+  const node = track(new FormerAgentDouble());
+  await node.run("prepare");
+  node.set(`peers.${SERVERS[1]}`, '["100.64.0.12:4647"]');
+  for (const path of ["jobs", "operator.autopilot.health", "operator.snapshot"]) node.unset(`api.${path}`);
+  expect(await survey(node)).toMatchObject({ resumed: true, problems: [] });
+  expect((await switched(node)).read(UNIT)).toContain("-config=/etc/nomad.d/adopted");
+});
+
+test.concurrent(
+  "resumes after the new agent failed to start, without keeping our files as the former ones",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    await node.run("prepare");
+    node.set("broken.nomad");
+    expect((await node.run("start")).status).toBe(1);
+    node.unset("broken.nomad");
+    await switched(node);
+    expect(node.read("etc/nomad.d/agent.json")).toContain('"1h"');
+    expect(node.read(`${KEPT}/files${node.root}/${UNIT}`)).toBe("former unit");
+  },
+);
+
+test.concurrent.each(["2.0.5", "1.11.3"])("the rollback restores a node that ran %s", async (version) => {
+  const node = track(new FormerAgentDouble());
+  node.agent({}, version);
+  await switched(node);
+  const { status, log } = await node.shell(node.read(`${KEPT}/rollback`));
+  expect(status).toBe(0);
+  expect(log).toContain("start nomad.service");
+  expect(log.filter((line) => line.startsWith("put"))).toHaveLength(2);
+  expect([node.read(UNIT), node.read(`${UNIT}.d/limits.conf`)]).toEqual(["former unit", "former drop-in"]);
+  const ours = ["agent.json", "adopted", "registry.json"].map((name) => `etc/nomad.d/${name}`);
+  expect([...ours, "var/lib/nomad/server/serf.keyring"].filter((path) => node.has(path))).toEqual([]);
+  expect(node.has(`${UNIT}.d/zz-gvfx-version.conf`)).toBe(version !== "2.0.5");
+  // Nomad is the operator's again, even while it is stopped.
+  expect((await node.run("start")).stderr).toContain("that the platform did not install");
+});
+
+describe("an existing Consul agent", () => {
+  function colocated(name: string): NodeDouble {
+    const node = track(new NodeDouble(name, (input) => void (input.consul.existingAgents = ["server-1"])));
+    node.set("processes", "4026 9 consul agent -config-dir /etc/consul.d\n");
+    node.write("etc/systemd/system/consul.service", "theirs");
+    node.delete("etc/consul.d/gossip.key");
+    node.delete("usr/local/bin/consul");
+    return node;
+  }
+
+  test.concurrent("is left alone", async () => {
+    const node = colocated("server-1");
+    const { status, log } = await node.run("start");
+    expect([status, log.filter((line) => line.includes("consul"))]).toEqual([0, []]);
+    expect([node.read("etc/systemd/system/consul.service"), node.has("var/lib/consul")]).toEqual(["theirs", false]);
+  });
+
+  test.concurrent("is refused on a node that is not listed", async () => {
+    expect((await colocated("server-2").run("start")).stderr).toContain("a running consul agent (pid 9)");
+  });
+
+  test.concurrent("does not excuse a foreign Nomad", async () => {
+    const node = colocated("server-1");
+    node.set("processes", "4026 8 nomad agent\n");
+    expect((await node.run("start")).stderr).toContain("a running nomad agent (pid 8)");
+  });
+
+  test.concurrent("must have the node's name", async () => {
+    const node = colocated("server-1");
+    node.formed();
+    node.set("consul-self", '{"Config":{"NodeName":"other"}}');
+    const { status, restarts } = await node.run("turn");
+    expect([status, restarts]).toEqual([1, []]);
+  });
+});

@@ -1,0 +1,78 @@
+/** Foundation on machines that already run Consul and Nomad, without Vault. */
+import { Testing } from "cdktf";
+import { APP_JOB_ID } from "../../constructs/cluster/adopt/app-jobs";
+import { nodeBundle } from "../../constructs/cluster/bundle";
+import { nomadAgentConfig } from "../../constructs/cluster/nomad-agent";
+import { nomadUnit } from "../../constructs/cluster/units";
+import { consulJwksUrl } from "../../constructs/consul/jwks";
+import { FIRST_GENERATIONS } from "../../contracts/rotation";
+import { parseEnvironment } from "../../environments/parse";
+import type { Environment } from "../../environments/schema";
+import { FoundationStack } from "../../stacks/foundation";
+import { colocated } from "../environments/colocated";
+import { cluster, existing, one, secretsOf, type Synthesized } from "./cluster";
+
+const env = parseEnvironment("colocated", colocated);
+const { all, server1, server2 } = cluster(env);
+const mixed: Environment = { ...env, consul: { ...env.consul, servers: [server1.address, "100.64.0.21"] } };
+const text = Testing.synth(
+  new FoundationStack(Testing.app(), "foundation", { environment: env, rotation: FIRST_GENERATIONS }),
+);
+const { resource, data } = JSON.parse(text) as Synthesized;
+
+test("has no Vault provider, resource or agent block", () => {
+  expect(Object.keys(resource).filter((type) => type.startsWith("vault"))).toEqual([]);
+  expect(text).not.toContain("hashicorp/vault");
+  expect(nomadAgentConfig(env, server1, all)).not.toHaveProperty("vault");
+});
+
+test("an existing Consul agent gets no file and no token, and is not started with Nomad", () => {
+  const hasConsulFiles = all.map((node) =>
+    nodeBundle(mixed, node, all, secretsOf(node)).some(({ unit }) => unit === "consul"),
+  );
+  expect(hasConsulFiles).toEqual([false, true, true]);
+  expect(Object.values(resource.consul_acl_token).map(({ description }) => description)).toEqual(
+    all.map(({ name }) => `Nomad agent on ${name}`),
+  );
+  expect(nomadUnit(mixed, server1)).not.toMatch(/^Wants=.*consul/m);
+  expect(nomadUnit(mixed, server2)).toMatch(/^Wants=.*consul/m);
+});
+
+test("Consul servers on the nodes need no DNS for Nomad's keys", () => {
+  expect(one(resource, "consul_acl_auth_method", "consul-workloads").config_json).toContain("https://127.0.0.1:4646/");
+  expect(nomadUnit(env, server1)).not.toContain("/etc/hosts");
+  expect(nomadUnit(mixed, server1)).toContain(`127.0.0.1 ${new URL(consulJwksUrl(mixed)).hostname} `);
+  expect(nomadUnit(mixed, server2)).not.toContain("/etc/hosts");
+});
+
+test("an adopted client keeps what foreign jobs depend on", () => {
+  const config = nomadAgentConfig(env, server1, all);
+  for (const path of ["plugin", "client.node_class", "client.network_interface"])
+    expect(config).not.toHaveProperty(path);
+  expect(config).not.toHaveProperty(["client", "options", "driver.allowlist"]);
+  expect(config).toHaveProperty("client.meta.gvfx_role", "app");
+});
+
+test("RPC without TLS is accepted only while there are other clients", () => {
+  expect(nomadAgentConfig(env, server1, all).tls).toMatchObject({
+    rpc_upgrade_mode: true,
+    verify_server_hostname: false,
+  });
+  const alone: Environment = { ...env, nomad: { ...env.nomad, adopt: { clients: [] } } };
+  expect(nomadAgentConfig(alone, server1, all).tls).toEqual(nomadAgentConfig(existing(), server1, all).tls);
+});
+
+test("no server switches before all three have kept their files", () => {
+  for (const { name } of all)
+    expect(one(resource, "terraform_data", `nodes_start-${name}`).depends_on).toEqual(
+      all.map((node) => expect.stringContaining(`nodes_prepare-${node.name}`)),
+    );
+});
+
+test("every plan checks for the app among foreign jobs", () => {
+  expect(one(data, "nomad_allocations", "foreign-app")).toMatchObject({
+    namespace: "*",
+    filter: expect.stringContaining(`Namespace != "gvfx" and JobID matches "${APP_JOB_ID}"`),
+    lifecycle: { postcondition: [{ condition: "${length(self.allocations) == 0}" }] },
+  });
+});

@@ -1,0 +1,44 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { parseEnvironment } from "../../environments/parse";
+import { refuseForeignApp } from "../../scripts/systems/foreign-app";
+import { colocated } from "../environments/colocated";
+
+const env = parseEnvironment("colocated", colocated);
+
+/** Checks against a double of Nomad's job list. @param jobs as `namespace/id status` */
+async function check(jobs: readonly string[], status: number = 200): Promise<void> {
+  const listed = jobs.map((job) => {
+    const [, Namespace, ID, Status] = /^(.*?)\/(.*) (.*)$/.exec(job)!;
+    return { Namespace, ID, Status };
+  });
+  const server = createServer((request, response) =>
+    response.writeHead(status).end(JSON.stringify(request.url === "/v1/jobs?namespace=*" ? listed : [])),
+  ).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const addresses = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  try {
+    await refuseForeignApp(env, { addresses, namespace: "gvfx", token: "token" });
+  } finally {
+    server.close().closeAllConnections();
+  }
+}
+
+test("refuses the app's jobs outside the platform's namespace", async () => {
+  await expect(
+    check(["default/gvfx-worker running", "x/gvfx-binance-backfill/dispatch-1 pending"]),
+  ).rejects.toMatchObject({
+    options: { problems: ["default/gvfx-worker", "x/gvfx-binance-backfill/dispatch-1"] },
+  });
+});
+
+test("accepts our own worker, a stopped one and other jobs", async () => {
+  await expect(
+    check(["gvfx/gvfx-worker running", "default/gvfx-worker dead", "default/gvfx-workers-report running"]),
+  ).resolves.toBeUndefined();
+});
+
+test("does not pass when the jobs cannot be listed", async () => {
+  await expect(check([], 403)).rejects.toThrow(/403/);
+});
