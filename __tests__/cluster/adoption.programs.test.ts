@@ -146,7 +146,7 @@ test.concurrent(
     const node = track(new FormerAgentDouble());
     await node.run("prepare");
     node.set("broken.nomad");
-    expect((await node.run("start")).status).toBe(1);
+    expect(await node.run("start")).toMatchObject({ status: 1, stderr: expect.stringContaining(`${KEPT}/rollback`) });
     node.unset("broken.nomad");
     await switched(node);
     expect(node.read("etc/nomad.d/agent.json")).toContain('"1h"');

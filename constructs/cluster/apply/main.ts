@@ -87,6 +87,8 @@ if [ "$mode" = prepare ]; then
 fi
 
 [ -z "$former" ] || begin_switch
+[ "$adopt" = no ] || [ ! -e "$kept/switching" ] ||
+  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/adopt.md)"
 write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad

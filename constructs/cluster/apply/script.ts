@@ -143,8 +143,9 @@ export LC_ALL=C
 PATH=$PATH:/usr/sbin:/sbin
 
 say() { printf '%s: %s\n' "$node" "$*"; }
+fail_hint=
 fail() {
-  printf '%s: ERROR: %s\n' "$node" "$*" >&2
+  printf '%s: ERROR: %s%s\n' "$node" "$*" "$fail_hint" >&2
   exit 1
 }
 
