@@ -86,6 +86,8 @@ export class FoundationStack extends PlatformStack {
       protect,
     });
     this.nomadCaPem = pki.caCertPem;
+    // Also when no stack reads it: writing the CA file must not leave foundation with a pending change.
+    for (const attribute of pki.caCertAttributes()) this.registerOutgoingCrossStackReference(attribute);
 
     const agentTokens = new ConsulAgentTokens(this, "consul-agents", {
       appNodes,

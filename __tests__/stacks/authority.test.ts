@@ -24,7 +24,7 @@ const withFile = (name: string, text?: string): Environment => {
 };
 const OTHERS = ["data-plane", "app", "cutover"] as const;
 
-test("without the file it crosses from foundation; with it no stack reads another one's state, and nothing of foundation changes but what crossed", () => {
+test("without the file it crosses from foundation; with it no stack reads another one's state, and foundation is the same", () => {
   const before = synthesizeStacks(withFile("none.pem"));
   const after = synthesizeStacks(withFile("one.pem", PEM));
   for (const stack of OTHERS) {
@@ -35,7 +35,7 @@ test("without the file it crosses from foundation; with it no stack reads anothe
     expect([stack, after[stack].data?.terraform_remote_state]).toEqual([stack, undefined]);
     expect(JSON.stringify(after[stack].provider)).toContain(JSON.stringify(PEM).slice(1, -1));
   }
-  expect(after.foundation.resource).toEqual(before.foundation.resource);
+  expect(after.foundation).toEqual(before.foundation);
 });
 
 test("HCP Terraform then shares foundation's state with nobody", () => {

@@ -1,4 +1,5 @@
 /** The cluster's own certificate authority, a certificate for each node, and the gossip key; of authority and gossip key two generations while they are rotated. */
+import { SelfSignedCert } from "@cdktf/provider-tls/lib/self-signed-cert";
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
 import { NOMAD_SERVER_SERVICE, nomadApiName } from "../../contracts/identity";
@@ -99,6 +100,14 @@ export class ClusterPki extends Construct {
         }),
       );
     }
+  }
+
+  /** The Terraform attributes that `caCertPem` is made of. */
+  caCertAttributes(): string[] {
+    return this.node
+      .findAll()
+      .filter((child) => child instanceof SelfSignedCert)
+      .map((ca) => `${ca.terraformResourceType}.${ca.friendlyUniqueId}.cert_pem`);
   }
 
   /** @throws Error when the node is not one of those the authority was made for */
