@@ -116,8 +116,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(commands[1], { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
-    // The disk is the host's, which all machines share.
-    expect((await readDoctorsFindings()).filter(({ id }) => !/\.(fsync|disk)$/.test(id))).toEqual([]);
+    await type(commands[1]);
   });
 
   step("deploy reaches a healthy platform", 30, async () => {

@@ -38,7 +38,10 @@ export async function prepareLaptop(): Promise<void> {
     "cat >/root/.terraformrc",
     'provider_installation {\n  filesystem_mirror {\n    path = "/root/providers"\n  }\n}\n',
   );
-  await send("tar -c -C lab/convex-app .", `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q --allow-empty -m stand-ins`);
+  await send(
+    "tar -c -C lab/convex-app .",
+    `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q --allow-empty -m stand-ins`,
+  );
 
   const { consul, sshPrivateKey } = labAccess(environment);
   const profile = `export SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
