@@ -96,6 +96,6 @@ export function filledIn<T extends object>(environment: T, file: string): T {
     { file, paths: left.map(({ path }) => path) },
     `${file} still has ${left.length} values of the worked example, which belong to nobody:\n` +
       `${lines.join("\n")}\nNothing was asked, and nothing changed.\n` +
-      `Fix: gvfx init writes a file for your machines; or fill in yours there, and npm start lists what is left`,
+      `Fix: write a file for your machines (gvfx init), or fill in yours there; npm start lists what is left`,
   );
 }

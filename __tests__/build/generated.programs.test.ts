@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { renderCommand } from "../../scripts/build/render";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
-import { environment } from "../jobs/worked-example";
+import { loadEnvironment } from "../../environments/load";
 
 const root = join(__dirname, "..", "..");
 const committed = join(root, "deploy", "nomad");
@@ -32,7 +32,7 @@ test("deploy/nomad holds exactly what --hcl adds, and standard output lists the 
     const written: string[] = [];
     const write = (text: string) => void written.push(text);
     await parsed(
-      renderCommand(() => environment, { write, logError: () => undefined }),
+      renderCommand(() => loadEnvironment(), { write, logError: () => undefined }),
       ["--out", out, ...flags],
       write,
     );

@@ -127,13 +127,6 @@ job "gvfx-api" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-api"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/variables.env"
         env                  = true
@@ -156,25 +149,25 @@ job "gvfx-api" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/app/api-token" }}
-          API_TOKEN={{ .Data.data.API_TOKEN | toJSON }}
+          {{ with nomadVar "secrets/app/api-token" }}
+          API_TOKEN={{ .API_TOKEN.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/app/trading" }}
-          {{ if index .Data.data "BINGX_API_KEY" }}BINGX_API_KEY={{ index .Data.data "BINGX_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "BINGX_SECRET_KEY" }}BINGX_SECRET_KEY={{ index .Data.data "BINGX_SECRET_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "OPENAI_API_KEY" }}OPENAI_API_KEY={{ index .Data.data "OPENAI_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "RL_SERVICE_API_KEY" }}RL_SERVICE_API_KEY={{ index .Data.data "RL_SERVICE_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_API_HASH" }}TELEGRAM_API_HASH={{ index .Data.data "TELEGRAM_API_HASH" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_API_ID" }}TELEGRAM_API_ID={{ index .Data.data "TELEGRAM_API_ID" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_SESSION" }}TELEGRAM_SESSION={{ index .Data.data "TELEGRAM_SESSION" | toJSON }}{{ end }}
-          TIMESCALE_URL={{ .Data.data.TIMESCALE_URL | toJSON }}
+          {{ with nomadVar "secrets/app/trading" }}
+          {{ if (index . "BINGX_API_KEY").Value }}BINGX_API_KEY={{ (index . "BINGX_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "BINGX_SECRET_KEY").Value }}BINGX_SECRET_KEY={{ (index . "BINGX_SECRET_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "OPENAI_API_KEY").Value }}OPENAI_API_KEY={{ (index . "OPENAI_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "RL_SERVICE_API_KEY").Value }}RL_SERVICE_API_KEY={{ (index . "RL_SERVICE_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_API_HASH").Value }}TELEGRAM_API_HASH={{ (index . "TELEGRAM_API_HASH").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_API_ID").Value }}TELEGRAM_API_ID={{ (index . "TELEGRAM_API_ID").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_SESSION").Value }}TELEGRAM_SESSION={{ (index . "TELEGRAM_SESSION").Value | toJSON }}{{ end }}
+          TIMESCALE_URL={{ .TIMESCALE_URL.Value | toJSON }}
           {{ end }}
         EOT
       }

@@ -93,23 +93,16 @@ job "gvfx-backup" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-backup"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/postgres-backup" }}
-          BACKUP_DB_PASSWORD={{ .Data.data.BACKUP_DB_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres-backup" }}
+          BACKUP_DB_PASSWORD={{ .BACKUP_DB_PASSWORD.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -254,13 +247,6 @@ job "gvfx-backup" {
         file = false
       }
 
-      vault {
-        role         = "gvfx-gvfx-backup"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/backup.mjs"
         data                 = file("runtime/backup.mjs")
@@ -280,7 +266,6 @@ job "gvfx-backup" {
         data = <<-EOT
           {
             "alerts": {
-              "deadManUrl": "https://alerts.example.com/heartbeat/gvfx-backup",
               "destination": "https://alerts.example.com/hooks/gvfx"
             },
             "buckets": [
@@ -294,11 +279,6 @@ job "gvfx-backup" {
               "consul": {
                 "permitted": false,
                 "reason": "Consul gives its snapshot only to a token that may write ACLs, which could then do anything"
-              },
-              "vault": {
-                "address": "https://100.64.0.21:8200",
-                "permitted": false,
-                "reason": "Vault's storage is Consul's here: it has no snapshot of its own"
               }
             },
             "copies": true,
@@ -315,16 +295,16 @@ job "gvfx-backup" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/objectstore-backup" }}
-          BACKUP_STORE_KEY_ID={{ .Data.data.BACKUP_STORE_KEY_ID | toJSON }}
-          BACKUP_STORE_SECRET={{ .Data.data.BACKUP_STORE_SECRET | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore-backup" }}
+          BACKUP_STORE_KEY_ID={{ .BACKUP_STORE_KEY_ID.Value | toJSON }}
+          BACKUP_STORE_SECRET={{ .BACKUP_STORE_SECRET.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -377,13 +357,6 @@ job "gvfx-backup" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-backup"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "secrets/backup-key"
         env                  = false
@@ -392,7 +365,7 @@ job "gvfx-backup" {
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/ops/backup" }}{{ .Data.data.BACKUP_KEY }}{{ end }}
+          {{ with nomadVar "secrets/ops/backup" }}{{ .BACKUP_KEY.Value }}{{ end }}
         EOT
       }
 
@@ -404,7 +377,7 @@ job "gvfx-backup" {
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/ops/backup" }}{{ if index .Data.data "BACKUP_KEY_BEFORE" }}{{ index .Data.data "BACKUP_KEY_BEFORE" }}{{ end }}{{ end }}
+          {{ with nomadVar "secrets/ops/backup" }}{{ if (index . "BACKUP_KEY_BEFORE").Value }}{{ (index . "BACKUP_KEY_BEFORE").Value }}{{ end }}{{ end }}
         EOT
       }
 
@@ -445,6 +418,11 @@ job "gvfx-backup" {
             return 1
           }
           local=$RESTIC_REPOSITORY
+          # Nomad renders a rotated key into the file while a run is under way. The run keeps the key that it started with.
+          run_key=$RESTIC_PASSWORD_FILE.$$
+          trap 'rm -f "$run_key"' EXIT
+          run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
+          export RESTIC_PASSWORD_FILE="$run_key"
           deadline=$(($(date +%s) + STEP_SECONDS))
           # As by a person's Ctrl-C: restic then takes its lock away.
           limited() {
@@ -484,7 +462,7 @@ job "gvfx-backup" {
               (umask 077; printf '%s\n' "$former" >"$KEY_BEFORE_FILE.one")
               export RESTIC_PASSWORD_FILE="$KEY_BEFORE_FILE.one"
               if opens; then
-                echo "restic: the repository is given the key that Vault has now"
+                echo "restic: the repository is given the current key"
                 limited unlock && retried limited key passwd --new-password-file "$new"
                 changed=$?
                 export RESTIC_PASSWORD_FILE="$new"
@@ -495,8 +473,8 @@ job "gvfx-backup" {
             export RESTIC_PASSWORD_FILE="$new"
             rm -f "$KEY_BEFORE_FILE.one"
           }
-          run "the repository on the backup volume cannot be given the key that Vault has now (ops/backup)" rekeyed
-          run "the repository on the backup volume does not open with the key in Vault (ops/backup)" limited unlock
+          run "the repository on the backup volume cannot be given the current key (ops/backup)" rekeyed
+          run "the repository on the backup volume does not open with the current key (ops/backup)" limited unlock
           run "the repository on the backup volume does not say which it is" limited cat config >"$steps/config"
           sed -n 's/.*"id": *"\([0-9a-f]*\)".*/\1/p' "$steps/config" >"$steps/repository"
           if [ -e "$BACKUP_MOUNT/accept-repository" ]; then : >"$steps/accepted"; fi
@@ -539,7 +517,7 @@ job "gvfx-backup" {
           [ ! -e "$damaged" ] || due=yes
 
           copy() {
-            [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] || { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not in Vault (ops/backup-access)" >&2; return 1; }
+            [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] || { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; return 1; }
             rekeyed >&2 || return 1
             # Cut alike in both, so what did not change is copied once.
             limited cat config >/dev/null 2>&1 || limited init --from-repo "$local" --from-password-file "$RESTIC_PASSWORD_FILE" --copy-chunker-params || return 1
@@ -600,17 +578,17 @@ job "gvfx-backup" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/ops/backup-access" }}
-          {{ if index .Data.data "BACKUP_S3_KEY_ID" }}BACKUP_S3_KEY_ID={{ index .Data.data "BACKUP_S3_KEY_ID" | toJSON }}{{ end }}
-          {{ if index .Data.data "BACKUP_S3_SECRET_KEY" }}BACKUP_S3_SECRET_KEY={{ index .Data.data "BACKUP_S3_SECRET_KEY" | toJSON }}{{ end }}
-          {{ end }}
+          {{ if nomadVarExists "secrets/ops/backup-access" }}{{ with nomadVar "secrets/ops/backup-access" }}
+          {{ if (index . "BACKUP_S3_KEY_ID").Value }}BACKUP_S3_KEY_ID={{ (index . "BACKUP_S3_KEY_ID").Value | toJSON }}{{ end }}
+          {{ if (index . "BACKUP_S3_SECRET_KEY").Value }}BACKUP_S3_SECRET_KEY={{ (index . "BACKUP_S3_SECRET_KEY").Value | toJSON }}{{ end }}
+          {{ end }}{{ end }}
         EOT
       }
     }
@@ -650,13 +628,6 @@ job "gvfx-backup" {
         file = false
       }
 
-      vault {
-        role         = "gvfx-gvfx-backup"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/backup.mjs"
         data                 = file("runtime/backup.mjs")
@@ -676,7 +647,6 @@ job "gvfx-backup" {
         data = <<-EOT
           {
             "alerts": {
-              "deadManUrl": "https://alerts.example.com/heartbeat/gvfx-backup",
               "destination": "https://alerts.example.com/hooks/gvfx"
             },
             "buckets": [
@@ -690,11 +660,6 @@ job "gvfx-backup" {
               "consul": {
                 "permitted": false,
                 "reason": "Consul gives its snapshot only to a token that may write ACLs, which could then do anything"
-              },
-              "vault": {
-                "address": "https://100.64.0.21:8200",
-                "permitted": false,
-                "reason": "Vault's storage is Consul's here: it has no snapshot of its own"
               }
             },
             "copies": true,
@@ -711,19 +676,19 @@ job "gvfx-backup" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/ops/alert" }}
-          {{ if index .Data.data "ALERT_TOKEN" }}ALERT_TOKEN={{ index .Data.data "ALERT_TOKEN" | toJSON }}{{ end }}
-          {{ if index .Data.data "ALERT_URL" }}ALERT_URL={{ index .Data.data "ALERT_URL" | toJSON }}{{ end }}
-          {{ if index .Data.data "BACKUP_DEAD_MAN_URL" }}BACKUP_DEAD_MAN_URL={{ index .Data.data "BACKUP_DEAD_MAN_URL" | toJSON }}{{ end }}
-          {{ if index .Data.data "DEAD_MAN_URL" }}DEAD_MAN_URL={{ index .Data.data "DEAD_MAN_URL" | toJSON }}{{ end }}
-          {{ end }}
+          {{ if nomadVarExists "secrets/ops/alert" }}{{ with nomadVar "secrets/ops/alert" }}
+          {{ if (index . "ALERT_TOKEN").Value }}ALERT_TOKEN={{ (index . "ALERT_TOKEN").Value | toJSON }}{{ end }}
+          {{ if (index . "ALERT_URL").Value }}ALERT_URL={{ (index . "ALERT_URL").Value | toJSON }}{{ end }}
+          {{ if (index . "BACKUP_DEAD_MAN_URL").Value }}BACKUP_DEAD_MAN_URL={{ (index . "BACKUP_DEAD_MAN_URL").Value | toJSON }}{{ end }}
+          {{ if (index . "DEAD_MAN_URL").Value }}DEAD_MAN_URL={{ (index . "DEAD_MAN_URL").Value | toJSON }}{{ end }}
+          {{ end }}{{ end }}
         EOT
       }
     }

@@ -159,27 +159,20 @@ job "gvfx-convex" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-convex"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/objectstore-convex" }}
-          AWS_ACCESS_KEY_ID={{ .Data.data.AWS_ACCESS_KEY_ID | toJSON }}
-          AWS_SECRET_ACCESS_KEY={{ .Data.data.AWS_SECRET_ACCESS_KEY | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore-convex" }}
+          AWS_ACCESS_KEY_ID={{ .AWS_ACCESS_KEY_ID.Value | toJSON }}
+          AWS_SECRET_ACCESS_KEY={{ .AWS_SECRET_ACCESS_KEY.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/convex" }}
-          INSTANCE_SECRET={{ .Data.data.INSTANCE_SECRET | toJSON }}
+          {{ with nomadVar "secrets/data/convex" }}
+          INSTANCE_SECRET={{ .INSTANCE_SECRET.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -192,8 +185,8 @@ job "gvfx-convex" {
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/postgres-convex" }}
-          POSTGRES_URL="postgres://convex:{{ .Data.data.CONVEX_DB_PASSWORD | urlquery }}@gvfx-postgres.service.consul:5432"
+          {{ with nomadVar "secrets/data/postgres-convex" }}
+          POSTGRES_URL="postgres://convex:{{ .CONVEX_DB_PASSWORD.Value | urlquery }}@gvfx-postgres.service.consul:5432"
           {{ end }}
         EOT
       }

@@ -116,13 +116,6 @@ job "gvfx-frontend" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-frontend"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/variables.env"
         env                  = true
@@ -142,15 +135,15 @@ job "gvfx-frontend" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/app/api-token" }}
-          API_TOKEN={{ .Data.data.API_TOKEN | toJSON }}
+          {{ with nomadVar "secrets/app/api-token" }}
+          API_TOKEN={{ .API_TOKEN.Value | toJSON }}
           {{ end }}
         EOT
       }

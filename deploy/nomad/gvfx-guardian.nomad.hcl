@@ -132,13 +132,6 @@ job "gvfx-guardian" {
 
       consul {}
 
-      vault {
-        role         = "gvfx-gvfx-guardian"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/alerts.mjs"
         data                 = file("runtime/guardian/alerts.mjs")
@@ -463,11 +456,6 @@ job "gvfx-guardian" {
                   "url": "https://100.64.0.12:4646/v1/agent/health?type=client"
                 },
                 {
-                  "id": "vault",
-                  "title": "Vault",
-                  "url": "https://100.64.0.21:8200/v1/sys/health"
-                },
-                {
                   "id": "service:postgres",
                   "title": "Postgres",
                   "url": "postgres://gvfx-postgres.service.consul:5432"
@@ -571,21 +559,21 @@ job "gvfx-guardian" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/ops/alert" }}
-          {{ if index .Data.data "ALERT_TOKEN" }}ALERT_TOKEN={{ index .Data.data "ALERT_TOKEN" | toJSON }}{{ end }}
-          {{ if index .Data.data "ALERT_URL" }}ALERT_URL={{ index .Data.data "ALERT_URL" | toJSON }}{{ end }}
-          {{ if index .Data.data "BACKUP_DEAD_MAN_URL" }}BACKUP_DEAD_MAN_URL={{ index .Data.data "BACKUP_DEAD_MAN_URL" | toJSON }}{{ end }}
-          {{ if index .Data.data "DEAD_MAN_URL" }}DEAD_MAN_URL={{ index .Data.data "DEAD_MAN_URL" | toJSON }}{{ end }}
-          {{ end }}
-          {{ with secret "gvfx/data/app/api-token" }}
-          API_TOKEN={{ .Data.data.API_TOKEN | toJSON }}
+          {{ if nomadVarExists "secrets/ops/alert" }}{{ with nomadVar "secrets/ops/alert" }}
+          {{ if (index . "ALERT_TOKEN").Value }}ALERT_TOKEN={{ (index . "ALERT_TOKEN").Value | toJSON }}{{ end }}
+          {{ if (index . "ALERT_URL").Value }}ALERT_URL={{ (index . "ALERT_URL").Value | toJSON }}{{ end }}
+          {{ if (index . "BACKUP_DEAD_MAN_URL").Value }}BACKUP_DEAD_MAN_URL={{ (index . "BACKUP_DEAD_MAN_URL").Value | toJSON }}{{ end }}
+          {{ if (index . "DEAD_MAN_URL").Value }}DEAD_MAN_URL={{ (index . "DEAD_MAN_URL").Value | toJSON }}{{ end }}
+          {{ end }}{{ end }}
+          {{ with nomadVar "secrets/app/api-token" }}
+          API_TOKEN={{ .API_TOKEN.Value | toJSON }}
           {{ end }}
         EOT
       }

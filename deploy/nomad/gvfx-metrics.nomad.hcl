@@ -698,13 +698,6 @@ job "gvfx-metrics" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-metrics"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/queries.json"
         env                  = false
@@ -776,14 +769,14 @@ job "gvfx-metrics" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/postgres-app" }}DATA_SOURCE_NAME=postgres://gvfx:{{ .Data.data.APP_DB_PASSWORD | urlquery }}@gvfx-postgres.service.consul:5432/gvfx?sslmode=disable&default_transaction_read_only=on{{ end }}
+          {{ with nomadVar "secrets/data/postgres-app" }}DATA_SOURCE_NAME=postgres://gvfx:{{ .APP_DB_PASSWORD.Value | urlquery }}@gvfx-postgres.service.consul:5432/gvfx?sslmode=disable&default_transaction_read_only=on{{ end }}
         EOT
       }
     }

@@ -138,24 +138,17 @@ job "gvfx-objectstore" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-objectstore"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/objectstore" }}
-          MINIO_ROOT_PASSWORD={{ .Data.data.MINIO_ROOT_PASSWORD | toJSON }}
-          MINIO_ROOT_USER={{ .Data.data.MINIO_ROOT_USER | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore" }}
+          MINIO_ROOT_PASSWORD={{ .MINIO_ROOT_PASSWORD.Value | toJSON }}
+          MINIO_ROOT_USER={{ .MINIO_ROOT_USER.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -170,9 +163,12 @@ job "gvfx-objectstore" {
         data = <<-EOT
           #!/bin/sh
           set -eu
+          permit=/data/.gvfx-first-boot
+          if [ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]; then mkdir -p /data/.minio.sys; fi
+          rm -f "$permit"
           if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
             echo "minio: the volume at /data is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-            echo "minio: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
+            echo "minio: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
             exit 78
           fi
           exec "$(command -v silo || echo minio)" server /data
@@ -211,32 +207,25 @@ job "gvfx-objectstore" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-objectstore"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/objectstore-convex" }}
-          AWS_ACCESS_KEY_ID={{ .Data.data.AWS_ACCESS_KEY_ID | toJSON }}
-          AWS_SECRET_ACCESS_KEY={{ .Data.data.AWS_SECRET_ACCESS_KEY | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore-convex" }}
+          AWS_ACCESS_KEY_ID={{ .AWS_ACCESS_KEY_ID.Value | toJSON }}
+          AWS_SECRET_ACCESS_KEY={{ .AWS_SECRET_ACCESS_KEY.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/objectstore-backup" }}
-          BACKUP_STORE_KEY_ID={{ .Data.data.BACKUP_STORE_KEY_ID | toJSON }}
-          BACKUP_STORE_SECRET={{ .Data.data.BACKUP_STORE_SECRET | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore-backup" }}
+          BACKUP_STORE_KEY_ID={{ .BACKUP_STORE_KEY_ID.Value | toJSON }}
+          BACKUP_STORE_SECRET={{ .BACKUP_STORE_SECRET.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/objectstore" }}
-          MINIO_ROOT_PASSWORD={{ .Data.data.MINIO_ROOT_PASSWORD | toJSON }}
-          MINIO_ROOT_USER={{ .Data.data.MINIO_ROOT_USER | toJSON }}
+          {{ with nomadVar "secrets/data/objectstore" }}
+          MINIO_ROOT_PASSWORD={{ .MINIO_ROOT_PASSWORD.Value | toJSON }}
+          MINIO_ROOT_USER={{ .MINIO_ROOT_USER.Value | toJSON }}
           {{ end }}
         EOT
       }

@@ -146,23 +146,16 @@ job "gvfx-postgres" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-postgres"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/postgres" }}
-          POSTGRES_PASSWORD={{ .Data.data.POSTGRES_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres" }}
+          POSTGRES_PASSWORD={{ .POSTGRES_PASSWORD.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -177,16 +170,28 @@ job "gvfx-postgres" {
         data = <<-EOT
           #!/bin/bash
           set -euo pipefail
+          permit="$(dirname "$PGDATA")/.gvfx-first-boot"
+          if [ ! -s "$PGDATA/PG_VERSION" ] && [ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]; then
+            staging="$PGDATA.first-boot"
+            rm -rf "$staging"
+            install -d -o postgres -m 0700 "$staging"
+            gosu postgres bash -c 'initdb --username=postgres --auth=trust --pwfile=<(printf "%s\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
+            echo "host all all all scram-sha-256" >>"$staging/pg_hba.conf"
+            echo "listen_addresses = '*'" >>"$staging/postgresql.conf"
+            sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
+            mv -T "$staging" "$PGDATA"
+          fi
+          rm -f "$permit"
           if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
             echo "postgres: the volume at $PGDATA is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-            echo "postgres: mount the disk on the data node; only for a first boot set dataPlane.initializeEmptyVolumes = true in the environment file and deploy data-plane." >&2
+            echo "postgres: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
             exit 78
           fi
-          # The superuser's password is what Vault says, also after a rotation: the image sets it at a first boot alone. In this
+          # The superuser's password is what Nomad Variables says, also after a rotation: the image sets it at a first boot alone. In this
           # container the socket is trusted; the password goes through a variable of psql, never through an argument.
           (
             for _ in $(seq 1 60); do psql -U postgres -d postgres -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-            psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the task roles waits for the one in Vault" >&2
+            psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the task roles waits for the one in Nomad Variables" >&2
           \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
           ALTER ROLE postgres PASSWORD :'superuser_password';
           SQL
@@ -245,32 +250,25 @@ job "gvfx-postgres" {
         max_file_size = 10
       }
 
-      vault {
-        role         = "gvfx-gvfx-postgres"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/data/postgres-app" }}
-          APP_DB_PASSWORD={{ .Data.data.APP_DB_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres-app" }}
+          APP_DB_PASSWORD={{ .APP_DB_PASSWORD.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/postgres-backup" }}
-          BACKUP_DB_PASSWORD={{ .Data.data.BACKUP_DB_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres-backup" }}
+          BACKUP_DB_PASSWORD={{ .BACKUP_DB_PASSWORD.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/postgres-convex" }}
-          CONVEX_DB_PASSWORD={{ .Data.data.CONVEX_DB_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres-convex" }}
+          CONVEX_DB_PASSWORD={{ .CONVEX_DB_PASSWORD.Value | toJSON }}
           {{ end }}
-          {{ with secret "gvfx/data/data/postgres" }}
-          POSTGRES_PASSWORD={{ .Data.data.POSTGRES_PASSWORD | toJSON }}
+          {{ with nomadVar "secrets/data/postgres" }}
+          POSTGRES_PASSWORD={{ .POSTGRES_PASSWORD.Value | toJSON }}
           {{ end }}
         EOT
       }

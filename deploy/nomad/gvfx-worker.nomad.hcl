@@ -137,13 +137,6 @@ job "gvfx-worker" {
 
       consul {}
 
-      vault {
-        role         = "gvfx-gvfx-worker"
-        change_mode  = "noop"
-        env          = false
-        disable_file = true
-      }
-
       template {
         destination          = "local/variables.env"
         env                  = true
@@ -166,26 +159,26 @@ job "gvfx-worker" {
       }
 
       template {
-        destination          = "secrets/vault.env"
+        destination          = "secrets/secrets.env"
         env                  = true
         perms                = "0600"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ with secret "gvfx/data/app/worker" }}
-          {{ if index .Data.data "BINANCE_API_KEY" }}BINANCE_API_KEY={{ index .Data.data "BINANCE_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "BINANCE_SECRET_KEY" }}BINANCE_SECRET_KEY={{ index .Data.data "BINANCE_SECRET_KEY" | toJSON }}{{ end }}
-          {{ end }}
-          {{ with secret "gvfx/data/app/trading" }}
-          {{ if index .Data.data "BINGX_API_KEY" }}BINGX_API_KEY={{ index .Data.data "BINGX_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "BINGX_SECRET_KEY" }}BINGX_SECRET_KEY={{ index .Data.data "BINGX_SECRET_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "OPENAI_API_KEY" }}OPENAI_API_KEY={{ index .Data.data "OPENAI_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "RL_SERVICE_API_KEY" }}RL_SERVICE_API_KEY={{ index .Data.data "RL_SERVICE_API_KEY" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_API_HASH" }}TELEGRAM_API_HASH={{ index .Data.data "TELEGRAM_API_HASH" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_API_ID" }}TELEGRAM_API_ID={{ index .Data.data "TELEGRAM_API_ID" | toJSON }}{{ end }}
-          {{ if index .Data.data "TELEGRAM_SESSION" }}TELEGRAM_SESSION={{ index .Data.data "TELEGRAM_SESSION" | toJSON }}{{ end }}
-          TIMESCALE_URL={{ .Data.data.TIMESCALE_URL | toJSON }}
+          {{ if nomadVarExists "secrets/app/worker" }}{{ with nomadVar "secrets/app/worker" }}
+          {{ if (index . "BINANCE_API_KEY").Value }}BINANCE_API_KEY={{ (index . "BINANCE_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "BINANCE_SECRET_KEY").Value }}BINANCE_SECRET_KEY={{ (index . "BINANCE_SECRET_KEY").Value | toJSON }}{{ end }}
+          {{ end }}{{ end }}
+          {{ with nomadVar "secrets/app/trading" }}
+          {{ if (index . "BINGX_API_KEY").Value }}BINGX_API_KEY={{ (index . "BINGX_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "BINGX_SECRET_KEY").Value }}BINGX_SECRET_KEY={{ (index . "BINGX_SECRET_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "OPENAI_API_KEY").Value }}OPENAI_API_KEY={{ (index . "OPENAI_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "RL_SERVICE_API_KEY").Value }}RL_SERVICE_API_KEY={{ (index . "RL_SERVICE_API_KEY").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_API_HASH").Value }}TELEGRAM_API_HASH={{ (index . "TELEGRAM_API_HASH").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_API_ID").Value }}TELEGRAM_API_ID={{ (index . "TELEGRAM_API_ID").Value | toJSON }}{{ end }}
+          {{ if (index . "TELEGRAM_SESSION").Value }}TELEGRAM_SESSION={{ (index . "TELEGRAM_SESSION").Value | toJSON }}{{ end }}
+          TIMESCALE_URL={{ .TIMESCALE_URL.Value | toJSON }}
           {{ end }}
         EOT
       }
@@ -211,7 +204,6 @@ job "gvfx-worker" {
             "agents": [
               "http://{{ env `meta.tailnet_address` }}:8500"
             ],
-            "caFile": "/local/consul-ca.pem",
             "childMetricsUrl": "http://127.0.0.1:9465/metrics",
             "containment": "container",
             "fence": "kernel-timer",
@@ -223,9 +215,9 @@ job "gvfx-worker" {
             "owner": "nomad",
             "port": 9464,
             "servers": [
-              "https://100.64.0.21:8501",
-              "https://100.64.0.22:8501",
-              "https://100.64.0.23:8501"
+              "http://100.64.0.11:8500",
+              "http://100.64.0.12:8500",
+              "http://100.64.0.13:8500"
             ],
             "timing": {
               "killAfterMs": 9000,
@@ -250,28 +242,6 @@ job "gvfx-worker" {
 
         data = <<-EOT
           {{ env `CONSUL_HTTP_TOKEN` }}
-        EOT
-      }
-
-      template {
-        destination          = "local/consul-ca.pem"
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
-
-        data = <<-EOT
-          -----BEGIN CERTIFICATE-----
-          MIIBpjCCAU2gAwIBAgIUCgeyanA2KemZ9BngcT73EOpUfvwwCgYIKoZIzj0EAwIw
-          KTEnMCUGA1UEAwweQ29uc3VsIEFnZW50IENBIG9mIHRoZSBleGFtcGxlMB4XDTI2
-          MTEyNTIzMDgzM1oXDTM2MTEyMjIzMDgzM1owKTEnMCUGA1UEAwweQ29uc3VsIEFn
-          ZW50IENBIG9mIHRoZSBleGFtcGxlMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE
-          ULKSd7gABEPTeTYciLDbSRuft9php0JAv4FsKuHRBtk4yRCkFssUHc/xaccGT4+U
-          QJ1dJPk0/pQs05L64+/fl6NTMFEwHQYDVR0OBBYEFPzzO4GCIbLzxHGZVZEGaHDQ
-          lHHLMB8GA1UdIwQYMBaAFPzzO4GCIbLzxHGZVZEGaHDQlHHLMA8GA1UdEwEB/wQF
-          MAMBAf8wCgYIKoZIzj0EAwIDRwAwRAIgSBQUGJTwyA06yCWllFCYHDLCs83SlW9x
-          oTQS69RdzkUCIHH/rGlX7n+dx+L3OzJ+/MxOYoQliBsbFzrLk4QRRtli
-          -----END CERTIFICATE-----
         EOT
       }
     }

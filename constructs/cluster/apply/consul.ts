@@ -48,7 +48,7 @@ await_existing_consul() {
   until sed -n 's/.*"token": "\([^"]*\)".*/header = "X-Consul-Token: \1"/p' "$(staged "$nomad_secrets")" |
     curl --silent --fail --max-time 4 --noproxy '*' --config - "http://127.0.0.1:$consul_http_port/v1/agent/self" 2>/dev/null | grep -q "\"NodeName\": *\"$node\""; do
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "no Consul agent named $node accepts Nomad's token on http://127.0.0.1:$consul_http_port, so Nomad was not restarted. Fix: npm run gvfx -- doctor prints the settings that the agent needs"
+      fail "no Consul agent named $node accepts Nomad's token on http://127.0.0.1:$consul_http_port, so Nomad was not restarted. Doctor prints the settings that the agent needs. Fix: npm run gvfx -- doctor"
     notice "waits for the existing Consul agent"
     sleep "$poll"
   done

@@ -149,7 +149,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
         connection = (await connectAsManager()) ?? connection;
         // An exported token is from before foundation. Without it, each stack gets its own from foundation's state.
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
-        else write(`The other workspaces need foundation's tokens: ${gvfxFor(env.name)} hcp init (docs/hcp.md)`);
+        else write(`The other workspaces need foundation's tokens: ${gvfxFor(env.name)} hcp init --agent-pool <name>`);
         return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;
       },
     },
