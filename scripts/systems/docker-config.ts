@@ -10,7 +10,7 @@ import { DOCKER_HUB, IDENTITY_TOKEN_USER, registryName, type RegistryCredentials
 import { run } from "./run";
 
 /** Docker stores Docker Hub's login under this key, and asks helpers for it. */
-const HUB_KEY = "https://index.docker.io/v1/";
+export const HUB_KEY = "https://index.docker.io/v1/";
 /** Long enough to unlock a keychain. */
 const HELPER_TIMEOUT = Duration.minutes(1);
 

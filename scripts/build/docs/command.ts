@@ -38,10 +38,14 @@ export async function generatedPages(program: Command, sources: readonly PageSou
     const foundation = JSON.parse(
       readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
     ) as Addressed;
+    const readme = readmePage((shipped) => {
+      synthesize(shipped, outdir);
+      return readSynthesized(outdir);
+    });
     return [
       { file: "docs/guardrails.md", text: guardrailsPage() },
       { file: "docs/foundation.md", text: foundationPage(foundation) },
-      { file: README, text: readmePage(env, readSynthesized(outdir)) },
+      { file: README, text: readme },
       { file: WORKER_PAGE, text: record ? worker : keepMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")) },
       { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },

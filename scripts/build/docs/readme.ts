@@ -1,7 +1,10 @@
 /** README.md: written by hand, but for what `npm start` and `gvfx status` print. */
 import { readFileSync } from "node:fs";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
+import { parseEnvironment } from "../../../environments/parse";
+import { production } from "../../../environments/production";
 import type { Environment } from "../../../environments/schema";
+import { isShippedExample } from "../../../environments/shipped";
 import { platformModel } from "../../deploy/preview/model";
 import type { SynthesizedStack } from "../../systems/terraform/manifest";
 import { previewText } from "../../deploy/preview/text";
@@ -11,12 +14,16 @@ export const README = "README.md";
 /** What each command printed in its tests. */
 const STATUS_TRANSCRIPT = "__tests__/command/transcripts/status.txt";
 
-export function readmePage(example: Environment, stacks: Readonly<Record<string, SynthesizedStack>>): string {
-  const [digest] = previewText(platformModel(example, UNPINNED_IMAGES, stacks)).split("\n\n");
+/** @param synthesizeStacks writes an environment's stacks, and reads them back */
+export function readmePage(synthesizeStacks: (env: Environment) => Readonly<Record<string, SynthesizedStack>>): string {
+  // An operator's own production.ts is no sample, so the page then keeps the one it has.
+  const shipped = isShippedExample("production", production) && parseEnvironment("production", production);
+  const digest =
+    shipped && previewText(platformModel(shipped, UNPINNED_IMAGES, synthesizeStacks(shipped))).split("\n\n")[0];
   const [first] = readFileSync(STATUS_TRANSCRIPT, "utf8").split("\nexit ");
   return withTables(
     readFileSync(README, "utf8"),
-    { start: block(`$ npm start\n${digest}\n  …`), status: block(first) },
+    { ...(digest && { start: block(`$ npm start\n${digest}\n  …`) }), status: block(first) },
     README,
   );
 }

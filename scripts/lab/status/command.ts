@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { Environment, Lab } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
+import { UserError } from "../../command/errors";
 import { EXIT } from "../../command/exit-codes";
 import { claimProblems, readClaims, type ClaimsSeen } from "../../health/status/claims";
 import { connect, commandHints, requireLab } from "../../systems/connect";
@@ -34,6 +35,10 @@ export function registerStatus(lab: Command, environment: () => Environment, io:
     .addHelpText("after", "\nExit status: 0 when all is well, 1 when not.")
     .action(
       run(async ({ env, printResult }) => {
+        if (env.lab?.existing)
+          throw new UserError(
+            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\nFix: check its status on that machine (docs/lab.md#existing-machines)",
+          );
         const status = await collect(env, requireLab(env));
         printResult(status, () => textStatus(status));
         return isWell(status) ? EXIT.ok : EXIT.failed;

@@ -1,16 +1,12 @@
 /** Node: can Nomad's Docker driver log in to the registry? It reads a config file differently from Docker (drivers/docker/utils.go). */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { registryOfKey } from "../../../systems/docker-config";
+import { HUB_KEY, registryOfKey } from "../../../systems/docker-config";
 import { DOCKER_HUB, registryName } from "../../../systems/registry";
 import { GRANT_SUDO } from "../check";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { secretFile } from "./node-files";
-
-/** The only key under which the driver finds Docker Hub. */
-// oxlint-disable-next-line gvfx/api-paths -- a key of the file, which is never requested
-const HUB_KEY = "https://index.docker.io/v1/";
 
 export function registryCredentialsOutcome(
   { images }: Pick<Environment, "images">,
