@@ -1,7 +1,10 @@
 /** Shell that refuses an empty volume unless its first boot is permitted: an empty one usually means the wrong disk. */
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 
-/** An unused permit expires, so that it cannot initialize a volume months later. */
+/**
+ * An unused permit expires, so that it cannot initialize a volume months later.
+ * A refusal leaves it in place: it tells a resumed deploy that the volume was never initialized.
+ */
 const PERMITTED = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
 function refuse(program: string, volume: string): string {
@@ -25,15 +28,15 @@ if [ ! -s "$PGDATA/PG_VERSION" ] && ${PERMITTED}; then
   sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
   mv -T "$staging" "$PGDATA"
 fi
-rm -f "$permit"
 if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
   ${refuse("postgres", "$PGDATA")}
-fi`;
+fi
+rm -f "$permit"`;
 
 /** For sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted format. */
 export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
 if ${PERMITTED}; then mkdir -p /data/.minio.sys; fi
-rm -f "$permit"
 if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
   ${refuse("minio", "/data")}
-fi`;
+fi
+rm -f "$permit"`;

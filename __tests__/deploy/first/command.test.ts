@@ -210,6 +210,14 @@ test("a disk that is lost before the deploy has ended is not initialized again",
   expect([(await deploy()).status, node.permits(), events.at(-1)]).toEqual([1, [], "data-plane"]);
 });
 
+test("it resumes although an earlier attempt registered Convex before Postgres ever started", async () => {
+  failAt = "data-plane";
+  await deploy();
+  node.jobs = [...STATEFUL_JOBS, "gvfx-convex"];
+  failAt = undefined;
+  expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
+});
+
 describe("data-plane by its name", () => {
   const change = { actions: ["create"], before: null, after: {} };
   const job = { address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", name: "gvfx-postgres", change };

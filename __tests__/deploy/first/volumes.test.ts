@@ -56,6 +56,19 @@ test("a permit that was left behind is not renewed once the platform has run", a
   await expect(permit()).rejects.toMatchObject({ id: "volume-lost" });
 });
 
+test.each<[string, () => unknown]>([
+  ["an empty volume beside later jobs", () => (node.jobs = ["gvfx-convex"])],
+  [
+    "a permit beside the cutover stack's key",
+    () => permit().then(() => node.keys.set(kvPaths(environment.nomad.namespace).workerOwner, "legacy")),
+  ],
+])("a resumed first deploy still refuses %s", async (_, arrange) => {
+  await arrange();
+  await expect(permitFirstBoot(node.hosts(environment), node, { resumed: true })).rejects.toMatchObject({
+    id: "volume-lost",
+  });
+});
+
 test("nothing is permitted when the evidence or a volume cannot be read", async () => {
   node.knownJobs = () => Promise.reject(new Error("no leader"));
   await expect(permit()).rejects.toThrow("no leader");

@@ -93,6 +93,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
 function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
+  const resumed = existsSync(unfinishedFile(env));
 
   /** Undefined until foundation has created the management token. */
   const connectAsManager = async (): Promise<Connection | undefined> => {
@@ -164,7 +165,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
           report(`the app starts without ${unset.join(", ")}. To set one: ${gvfxFor(env.name)} secrets put <field>`);
       },
     },
-    { title: "first-boot volumes", run: () => permitFirstBoot(env, options.volumes(connection)) },
+    { title: "first-boot volumes", run: () => permitFirstBoot(env, options.volumes(connection), { resumed }) },
     deploy("data-plane"),
     deploy("app"),
     deploy("cutover"),

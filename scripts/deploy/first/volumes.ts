@@ -47,10 +47,15 @@ const STATES = ["data", "permitted", "empty"];
 
 /**
  * Safe to repeat: the record in Consul is written after the permits, and before any job can consume them.
+ * @param options.resumed an earlier first deploy stopped before the platform was healthy
  * @returns what it found or did
  * @throws ProblemError when a volume is empty although the platform has run before
  */
-export async function permitFirstBoot(env: Environment, systems: VolumeSystems): Promise<string> {
+export async function permitFirstBoot(
+  env: Environment,
+  systems: VolumeSystems,
+  { resumed = false }: { readonly resumed?: boolean } = {},
+): Promise<string> {
   const { node, initializeEmptyVolumes } = env.dataPlane;
   if (initializeEmptyVolumes) return "dataPlane.initializeEmptyVolumes is set, so every empty volume is initialized";
   const volumes = await inspectVolumes(env, systems);
@@ -67,7 +72,9 @@ export async function permitFirstBoot(env: Environment, systems: VolumeSystems):
   const evidence =
     (empty.length > 0 && recorded && `Consul's key ${key} records a first boot (${recorded.value})`) ||
     (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
-    (await findEarlierRun(env, systems));
+    (await findCutoverKey(env, systems)) ||
+    // A resumed deploy registers the later jobs even if those with volumes have never started.
+    ((empty.length > 0 || !resumed) && (await findLaterJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
     `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoted(`${folder}/${FIRST_BOOT_PERMIT}`)}`;
@@ -104,10 +111,14 @@ else echo ${job}=empty; fi`,
   });
 }
 
-/** For environments of earlier releases, and of cdktf alone, which have no record. Every other job starts after the two with volumes. */
-async function findEarlierRun(env: Environment, { consul, knownJobs }: VolumeSystems): Promise<string | undefined> {
+/** For environments of earlier releases, and of cdktf alone, which have no record. */
+async function findCutoverKey(env: Environment, { consul }: VolumeSystems): Promise<string | undefined> {
   const { workerOwner } = kvPaths(env.nomad.namespace);
-  if (await consul().read(workerOwner)) return `Consul has the cutover stack's key ${workerOwner}`;
+  return (await consul().read(workerOwner)) && `Consul has the cutover stack's key ${workerOwner}`;
+}
+
+/** Every other job is deployed after the two with volumes. */
+async function findLaterJob({ knownJobs }: VolumeSystems): Promise<string | undefined> {
   const known = await knownJobs();
   const later = Object.values(JOBS).find((job) => !STATEFUL_JOBS.includes(job) && known.includes(job));
   return later && `${later} was deployed`;
