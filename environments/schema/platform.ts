@@ -133,7 +133,7 @@ export const tuningSchema = z.strictObject({
 export const dataPlaneSchema = z.strictObject({
   /** The app node that holds every volume. */
   node: label("server-1"),
-  /** Set for the very first deploy only: an empty volume is refused otherwise, since it means the wrong disk. */
+  /** Turns off the guard against empty volumes, which usually mean the wrong disk. A first boot by gvfx deploy does not need it. Set it for one deploy: a first boot with cdktf alone, or to start again without data. */
   initializeEmptyVolumes: z.boolean(),
   convexInstance: label("tv-goldviewfx"),
   postgres: z.strictObject({

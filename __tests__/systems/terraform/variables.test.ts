@@ -24,3 +24,7 @@ test("TFE_TOKEN is for the host of the environment's states, unless that has a t
     process.env = before;
   }
 });
+
+test("an exported NOMAD_CACERT is removed, because the provider refuses it beside the stack's CA", () => {
+  expect({ NOMAD_CACERT: "ca.pem", ...stackVariables(environment, "app") }.NOMAD_CACERT).toBeUndefined();
+});
