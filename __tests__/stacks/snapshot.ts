@@ -21,9 +21,9 @@ function summarizeJob(key: string, value: unknown): unknown {
     .flatMap((task) => task.Templates ?? [])
     .filter(({ EmbeddedTmpl }) => files.has(EmbeddedTmpl))
     .map(({ DestPath, EmbeddedTmpl }) => [DestPath, hash(EmbeddedTmpl)]);
-  const constraints = [job, ...job.TaskGroups]
-    .flatMap(({ Constraints }) => Constraints ?? [])
-    .map(({ LTarget, Operand, RTarget }) => [LTarget, Operand, RTarget].filter(Boolean).join(" "));
+  const constraints = job.TaskGroups.flatMap(({ Constraints }) => Constraints).map(({ LTarget, Operand, RTarget }) =>
+    [LTarget, Operand, RTarget].filter(Boolean).join(" "),
+  );
   return { constraints, hcl: hash(renderJobHcl(job, files)), programs: Object.fromEntries(programs) };
 }
 
