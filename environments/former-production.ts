@@ -1,4 +1,4 @@
-/** What production.ts was before it became the example without Vault. Files that import it by the package's name get this. */
+/** What production.ts was before it became the example without Vault. Deployed files spread it, so its layout must not change. */
 import { production as example, type InputWithVault } from "./example";
 
 export const production: InputWithVault = {

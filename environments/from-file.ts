@@ -15,10 +15,9 @@ export function isPath(selector: string): boolean {
 
 /**
  * What a file says. It may import the platform's own files as "tv-goldviewfx-platform/environments/…", wherever it lies.
- * @param productionModule what it gets for "…/environments/production", below the sources. @default that file
  * @throws SourceError when there is none, or it cannot be run
  */
-export function readEnvironmentFile(file: string, productionModule?: string): unknown {
+export function readEnvironmentFile(file: string): unknown {
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
     throw new SourceError(
       `${file}: there is no such file\n` +
@@ -37,10 +36,8 @@ export function readEnvironmentFile(file: string, productionModule?: string): un
     absWorkingDir: dirname(file),
     outfile,
     sourcemap: "external",
-    alias: {
-      [PACKAGE]: SOURCES,
-      ...(productionModule ? { [`${PACKAGE}/environments/production`]: resolve(SOURCES, productionModule) } : {}),
-    },
+    // The second is for a copy of production.ts outside this package.
+    alias: { [PACKAGE]: SOURCES, "#former-production": resolve(SOURCES, "environments/former-production.ts") },
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;
   return environmentIn(

@@ -9,12 +9,19 @@ import { labExistingMachines } from "./lab-existing";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment } from "./parse";
 import { IN_CHECKOUT, mustBeRoot, SOURCES } from "./place";
-import { production } from "./production";
+import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { holder, noteUse, sharedFindings, usedBefore, type Holder } from "./sharing";
 import { isShippedExample } from "./shipped";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
+
+/** What production.ts defines: its default export, or `production` in an operator's file that has none. */
+export const production: EnvironmentFile = environmentOf(productionExports);
+
+function environmentOf(exported: { default?: EnvironmentFile; production?: EnvironmentFile }): EnvironmentFile {
+  return exported.default ?? exported.production!;
+}
 
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
@@ -103,16 +110,10 @@ export function checkLocalFile(name: string, content: unknown): Environment {
   return environment;
 }
 
-/** A deployed file that spreads the shipped production.ts must not change its layout when that example does. */
-function readFile(file: string): unknown {
-  const shipped = isShippedExample("production", production);
-  return readEnvironmentFile(file, shipped ? "environments/former-production.ts" : undefined);
-}
-
 function fromLocalFile(name: string): Environment {
   requireFreeName(name);
   const file = localFileOf(name);
-  const environment = checkLocalFile(name, readFile(resolve(file)));
+  const environment = checkLocalFile(name, readEnvironmentFile(resolve(file)));
   noteUse(holder(file, environment));
   selectors.set(name, name);
   files.set(name, file);
@@ -148,7 +149,7 @@ function registered(name: string): Environment {
 
 function fromFile(path: string): Environment {
   const file = resolve(path);
-  const input = readFile(file);
+  const input = readEnvironmentFile(file);
   const inCheckout = IN_CHECKOUT && !relative(SOURCES, file).startsWith("..");
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
   if (same && !existsSync(localFileOf(same))) return registered(same);

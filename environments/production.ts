@@ -5,7 +5,7 @@
  */
 import type { EnvironmentFile } from "./schema";
 
-export const production: EnvironmentFile = {
+const environment: EnvironmentFile = {
   name: "production",
   // From each release's SHA256SUMS.
   versions: { nomad: { sha256: "0".repeat(64) }, consul: { sha256: "0".repeat(64) } },
@@ -79,3 +79,7 @@ export const production: EnvironmentFile = {
     timescale: { host: "127.0.0.1", database: "goldviewfx" },
   },
 };
+
+export default environment;
+// For files that build on the earlier example, with Vault. To build on the values above, import the default export.
+export { production } from "#former-production";

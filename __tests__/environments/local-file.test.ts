@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { production as example } from "../../environments/example";
 import { readEnvironmentFile } from "../../environments/from-file";
-import { fileOf, loadEnvironment, selectorOf } from "../../environments/load";
+import { fileOf, loadEnvironment, production, selectorOf } from "../../environments/load";
 import { isShippedExample } from "../../environments/shipped";
 import { problem } from "../command/problem";
 import formerFiles from "./releases/6530c7e.json";
@@ -53,11 +53,18 @@ test("it hides no environment that is more than a shipped example", () => {
   for (const name of ["production", "staging"]) expect(isShippedExample(name, somebodys(example))).toBe(false);
 });
 
-test("a file that spreads the shipped production.ts keeps the values of earlier releases", () => {
+// An operator's own production.ts is what their files build on.
+const shipped = isShippedExample("production", production);
+
+test.each([
+  ["the package's name", "tv-goldviewfx-platform/environments/production"],
+  ["its path, as staging.ts did", join(root, "environments", "production")],
+])("a file that imports the shipped production.ts by %s keeps the values of earlier releases", (_, module) => {
   const file = join(folder, "eu.ts");
-  writeFileSync(file, 'export { production as default } from "tv-goldviewfx-platform/environments/production";');
+  const source = shipped ? module : join(root, "environments", "former-production");
+  writeFileSync(file, `export { production as default } from ${JSON.stringify(source)};`);
   const [former] = formerFiles;
   // The MinIO images changed before that.
   const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
-  expect(readEnvironmentFile(file, "environments/former-production.ts")).toEqual({ ...former, images });
+  expect(readEnvironmentFile(file)).toEqual({ ...former, images });
 });
