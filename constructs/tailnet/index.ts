@@ -18,7 +18,7 @@ import { TailnetKey } from "../../bindings/tailscale/tailnet-key";
 import { Duration } from "../../contracts/units";
 import type { AppNode } from "../../environments/schema";
 import { expression, local, LOCAL } from "./expressions";
-import { mergeLocals } from "./merge";
+import { mergeSubject, policyLocals } from "./merge";
 import { lapsingRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
 import {
   appNodeTags,
@@ -135,8 +135,9 @@ export class Tailnet extends Construct {
   private mergedPolicy(environment: TailnetEnvironment): Acl {
     const live = new DataTailscaleAcl(this, "live-policy");
     const devices = new DataTailscaleDevices(this, "all-devices");
+    const source = `data.tailscale_acl.${live.friendlyUniqueId}`;
     const locals = {
-      ...mergeLocals(environment, `data.tailscale_acl.${live.friendlyUniqueId}`),
+      ...policyLocals(mergeSubject(environment), { json: `${source}.json`, hujson: `${source}.hujson` }),
       ...operatorRuleLocals(environment, `data.tailscale_devices.${devices.friendlyUniqueId}.devices`),
     };
     for (const [name, value] of Object.entries(locals)) {

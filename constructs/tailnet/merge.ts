@@ -30,8 +30,11 @@ import {
   portRanges,
   type Locals,
 } from "./expressions";
+import { anyPortLocals, subjectOf, type LivePolicy, type MergeInput, type MergeLocals } from "./merge-input";
 import { renderedPolicy, tailnetPolicy, tailnetTags, type RenderedPolicy, type TailnetEnvironment } from "./policy";
 import { platformPorts, type PortRange } from "./ports";
+
+export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
 
 /** The platform's entries, and what tells them from the operator's. */
 export interface MergeSubject extends RenderedPolicy {
@@ -123,11 +126,11 @@ const APPROVED = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exi
 /** Whether the policy approves exit nodes, before or after: else it gets no section for them. */
 const APPROVES = `length(concat(${APPROVED}, ${ours("exitNodes")})) > 0`;
 
-/** @param source HCL expression of the `tailscale_acl` data source */
-export function mergeLocals(environment: TailnetEnvironment, source: string): Locals {
+/** The live policy and its merge with the platform's entries. `operatorRuleLocals` judges the rest of it. */
+export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy): Locals {
   return {
-    ours: mergeSubject(environment),
-    live: expression(`jsondecode(${source}.json)`),
+    ours: subject,
+    live: expression(`jsondecode(${json})`),
     sections: expression(lowerKeys(local("live"))),
     liveGrants: expression(classified("grants", IS_OUR_GRANT)),
     liveTests: expression(classified("tests", IS_OUR_TEST)),
@@ -156,7 +159,12 @@ export function mergeLocals(environment: TailnetEnvironment, source: string): Lo
       }
     )`),
     policy: expression(
-      `jsonencode(${local("merged")}) == jsonencode(${local("live")}) ? ${source}.hujson : jsonencode(${local("merged")})`,
+      `jsonencode(${local("merged")}) == jsonencode(${local("live")}) ? ${hujson} : jsonencode(${local("merged")})`,
     ),
   };
+}
+
+/** The merge for a caller that has a policy and no environment. Every port of its tags counts as the platform's. */
+export function mergeLocals(input: MergeInput): MergeLocals {
+  return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;
 }

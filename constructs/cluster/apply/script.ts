@@ -20,6 +20,8 @@ import { MAIN } from "./main";
 import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
 import { QUORUM } from "./quorum";
 
+export { quoted };
+
 export type ApplyMode = "prepare" | "start" | "turn";
 
 export interface ApplyTimings {

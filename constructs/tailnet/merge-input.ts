@@ -1,0 +1,64 @@
+/** The input of `mergeLocals`, for stacks that merge a policy of their own without the `Tailnet` construct. */
+import { expression, hostOf, listSection, local, LOCAL, ours } from "./expressions";
+import type { MergeSubject } from "./merge";
+import type { RenderedPolicy } from "./policy";
+import { holds, nodesOfSets, type Reach } from "./reach";
+
+export interface LivePolicy {
+  /** HCL expression of the live policy as JSON text. */
+  readonly json: string;
+  /** HCL expression of the live policy as its author wrote it. */
+  readonly hujson: string;
+}
+
+export interface MergeInput extends LivePolicy {
+  readonly policy: RenderedPolicy;
+  readonly ownedTags: readonly string[];
+  /** Those of them whose devices may be exit nodes. @default none */
+  readonly exitNodes?: readonly string[];
+  /** Tags of others that the platform's own tests ask about. */
+  readonly peerTags: readonly string[];
+  /** Tailnet addresses of the nodes: a rule for a range around them opens them too. */
+  readonly nodeAddresses: readonly string[];
+}
+
+const { nodes: _nodes, carriers: _carriers, operatorRules: _rules, lapsingRules: _lapsing, ...names } = LOCAL;
+/** Names of the locals that `mergeLocals` returns. */
+export const MERGE = names;
+
+/** Locals by name; each refers to the others as `local.<name>`. */
+export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
+
+/** Begins every tailnet's IPv6 range, and stands for the nodes' own IPv6 addresses. */
+const TAILNET_IPV6 = "fd7a:115c:a1e0::";
+
+export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
+  return {
+    ...policy,
+    tags: ownedTags,
+    sharedTags: [],
+    marker: "",
+    unlistedGroups: [],
+    clientTags: [],
+    exitNodes,
+    peers: peerTags,
+    ports: (["tcp", "udp"] as const).map((proto) => ({ proto, low: 0, high: 65535 })),
+    postgresPath: [],
+  };
+}
+
+/** `wideRules` are the rules of others that open any port of a node, as JSON texts. */
+export function anyPortLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
+  const reach: Reach = { sections: local("sections"), addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]) };
+  return {
+    ipSets: expression(nodesOfSets(reach)),
+    wideRules: expression(`[for rule in concat(
+      [for entry in ${listSection("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${hostOf("target")}] }],
+      [for entry in ${local("liveGrants")} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) }
+        if !entry.ours && length(try(jsondecode(entry.text).ip, [])) > 0]
+    ) : rule.text if anytrue([for target in rule.hosts :
+      contains(concat(["*", "autogroup:tagged"], ${ours("tags")}), target)
+      || anytrue([for address in ${reach.addresses} : ${holds("target", "address", local("ipSets"), reach)}])
+    ])]`),
+  };
+}
