@@ -182,7 +182,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     path: "ops/registry",
     readers: [],
     origin: "operator",
-    required: true,
+    required: false,
     purpose: "pulls images; placed on the nodes, read by no job",
   },
   {
@@ -190,7 +190,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     path: "ops/registry",
     readers: [],
     origin: "operator",
-    required: true,
+    required: false,
     purpose: "pulls images; placed on the nodes, read by no job",
   },
   {

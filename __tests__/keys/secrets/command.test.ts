@@ -45,7 +45,7 @@ async function scene(title: string, args: readonly string[], io?: SecretsDepende
   return said.status;
 }
 
-const OPERATORS = ["REGISTRY_USERNAME", "REGISTRY_PASSWORD", "ALERT_TOKEN", "BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"];
+const OPERATORS = ["ALERT_TOKEN", "BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"];
 const required = SECRETS.filter(
   (secret) => secret.required || ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"].includes(secret.field),
 ).map(({ field }) => field);
@@ -128,6 +128,26 @@ test("a password that an operator chose is encoded where it goes into an address
   await gvfxSecrets(["init"]);
   await gvfxSecrets(["put", "APP_DB_PASSWORD", "--overwrite", "--file", "-"], { readInput: () => "p@ss/w:rd" });
   expect(vault.field("TIMESCALE_URL")).toContain(":p%40ss%2Fw%3Ard@");
+});
+
+test.each(["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"])(
+  "%s with a space, which its URL would alter, is refused",
+  async (field) => {
+    const { status, complained } = await gvfxSecrets(["put", field, "--file", "-"], { readInput: () => "two words" });
+    expect([status, vault.writes]).toEqual([2, []]);
+    expect(complained).toContain(`${field} contains a space`);
+  },
+);
+
+test("a password that goes into no URL may contain a space", async () => {
+  await gvfxSecrets(["put", "POSTGRES_PASSWORD", "--file", "-"], { readInput: () => "two words" });
+  expect(vault.field("POSTGRES_PASSWORD")).toBe("two words");
+});
+
+test("check passes without the registry's credentials, which nothing reads from the store", async () => {
+  await gvfxSecrets(["init"], { prompt: async () => "given-value" });
+  expect(vault.paths.has("ops/registry")).toBe(false);
+  expect((await gvfxSecrets(["check"])).status).toBe(0);
 });
 
 test("a value that follows from a changed secret is stale, and init makes it anew", async () => {

@@ -1,6 +1,7 @@
 /** Writes missing secrets to the secret store: generated ones, and those that an operator gives. Existing ones are never overwritten unasked. */
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
+import { JOBS, jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { secretLocation, secretTokenVariable, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { readPaths, stateOf, valuesOf, type AtPath } from "./state";
@@ -61,6 +62,7 @@ export async function putSecrets(
   store: SecretStore,
   given: ReadonlyMap<Secret, string>,
 ): Promise<readonly string[]> {
+  for (const [secret, value] of given) refuseSpaceInUrl(env, secret, value);
   const paths = await readPaths(store);
   const before = valuesOf(paths);
   const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
@@ -94,6 +96,23 @@ export async function putSecrets(
     });
   }
   return written.map(({ field }) => field);
+}
+
+/** Every reader of these but Postgres gets them inside a URL. */
+const URL_PASSWORDS: readonly string[] = ["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"];
+
+/** The templates' `urlquery` writes a space as "+", which a URL's password keeps. Changing them would restart Convex. */
+function refuseSpaceInUrl(env: Environment, { field, readers }: Secret, value: string): void {
+  if (!URL_PASSWORDS.includes(field) || !value.includes(" ")) return;
+  const jobs = readers.filter((job) => job !== JOBS.postgres && jobsOf(env).includes(job));
+  if (jobs.length === 0) return;
+  throw new ProblemError(
+    "secret-has-space",
+    { field, jobs },
+    `${field} contains a space, so nothing was written.\n` +
+      `In the database URL of ${jobs.join(", ")} it would become "+", and Postgres would refuse the login.\n` +
+      `Fix: choose a password without spaces, or have one generated: gvfx secrets rotate ${field}`,
+  );
 }
 
 /** A new version would hide the deleted one, whose values the backups and databases still need. */
