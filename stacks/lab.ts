@@ -91,13 +91,7 @@ export class LabStack extends PlatformStack {
         address: releases,
         image: nodeImage,
         entrypoint: ["serve-releases.sh"],
-        container: {
-          init: true,
-          volumes: Object.entries(agents!.nomadDisks).map(([name, volumeName]) => ({
-            volumeName,
-            containerPath: `/mnt/${name}`,
-          })),
-        },
+        container: { init: true },
       });
     }
 

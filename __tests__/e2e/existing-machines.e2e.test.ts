@@ -45,6 +45,8 @@ function initFlags(): string {
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
     "dataPlane.postgres": dataPlane.postgres,
+    // All machines share one disk, and are timed at the same moment.
+    "nomad.maxSyncLatency": "500ms",
     "legacy.commands": legacy.commands,
     resources,
     rollout,

@@ -1,11 +1,9 @@
 /** What an operator runs before the platform: hand-configured Consul servers and a plain Nomad cluster, on the three nodes. */
-import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { secretUuid } from "../state/secret-uuid";
 import type { MachineFile } from "./machine";
-import { containerName } from "./names";
 
 /** The host volume that the cluster offered before, on both app nodes. */
 export const FOREIGN_VOLUME = "reports";
@@ -15,11 +13,6 @@ export class ExistingAgents extends Construct {
   readonly managementToken: string;
   /** Base64, 32 bytes. Sensitive. */
   readonly gossipKey: string;
-  /**
-   * Volumes for Nomad's data, by node. They are in memory: the cutover requires a fast disk, and the host's is shared by
-   * all machines. Another container must keep them mounted, so that they outlive a killed node.
-   */
-  readonly nomadDisks: Readonly<Record<string, string>>;
 
   constructor(
     scope: Construct,
@@ -29,13 +22,6 @@ export class ExistingAgents extends Construct {
     super(scope, id);
     this.managementToken = secretUuid(this, "management-token").uuid;
     this.gossipKey = new Bytes(this, "gossip", { length: 32 }).base64;
-    const driverOpts = { type: "tmpfs", device: "tmpfs", o: "size=32g,mode=0755" };
-    this.nomadDisks = Object.fromEntries(
-      [...environment.nodes, environment.witness].map(({ name }) => [
-        name,
-        new Volume(this, `disk-${name}`, { name: `${containerName(name)}-nomad`, driverOpts }).name,
-      ]),
-    );
   }
 
   /** The three nodes run both servers. Any other machine is a Nomad client without Consul. */

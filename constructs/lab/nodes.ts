@@ -111,11 +111,6 @@ export class LabNodes extends Construct {
       joinsItself: true,
       container: { ...NODE, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
     };
-    const withDisks = (name: string, volumes: Readonly<Record<string, string>>): Partial<LabMachineProps> => {
-      if (!agents) return { volumes: { ...volumes, [nomad.dataDir]: "nomad" } };
-      const disk = { volumeName: agents.nomadDisks[name], containerPath: nomad.dataDir };
-      return { volumes, container: { ...node.container, volumes: [membership!.keys, disk] } };
-    };
     for (const { name, tailnetAddress, volumesRoot } of nodes) {
       this.machines[name] = new LabMachine(this, name, {
         ...network,
@@ -123,8 +118,13 @@ export class LabNodes extends Construct {
         address: tailnetAddress,
         image,
         files: files(name, tailnetAddress),
+        volumes: {
+          "/var/lib/docker": "docker",
+          [nomad.dataDir]: "nomad",
+          [consul.dataDir]: "consul",
+          [volumesRoot]: "volumes",
+        },
         ...node,
-        ...withDisks(name, { "/var/lib/docker": "docker", [consul.dataDir]: "consul", [volumesRoot]: "volumes" }),
       });
     }
     this.witness = new LabMachine(this, witness.name, {
@@ -134,8 +134,8 @@ export class LabNodes extends Construct {
       image,
       command: NO_ENGINE,
       files: files(witness.name, witness.tailnetAddress!),
+      volumes: { [nomad.dataDir]: "nomad", [consul.dataDir]: "consul" },
       ...node,
-      ...withDisks(witness.name, { [consul.dataDir]: "consul" }),
       healthy: WITNESS_BOOTED,
     });
     this.addMachine = (name, address, { files: own = [], published } = {}) =>

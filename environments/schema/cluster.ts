@@ -124,6 +124,8 @@ export const nomadSchema = z.strictObject({
    * With it, data-plane, app and cutover read no other stack's state, so planning them needs none of foundation's secrets.
    */
   authorityFile: nonEmpty("environments/production.ca.pem"),
+  /** Slowest synchronous write (99th percentile) that `doctor` and the cutover accept of a node's disk. Slower disks risk leader elections under load. Left out: 10ms. */
+  maxSyncLatency: duration("10ms").optional(),
   /** Takes over the Nomad cluster that already runs on the nodes. Left out: foundation refuses such nodes. */
   adopt: adoptionSchema.optional(),
 });

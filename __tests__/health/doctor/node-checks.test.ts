@@ -1,3 +1,4 @@
+import { Duration } from "../../../contracts/units";
 import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
 import type { X509Certificate } from "node:crypto";
 /** What is seen of a node, judged: both sides of every line. */
@@ -75,6 +76,13 @@ describe("synchronous writes", () => {
     ["none, because none was let", "inconclusive", []],
   ])("%s: %s", (_what, expected, seconds) => {
     expect(verdict(syncOutcome(dataNode, timed(seconds)))).toBe(expected);
+  });
+
+  test("the environment can accept a slower disk, up to its own limit", () => {
+    const verdicts = [0.02, 0.021].map((seconds) =>
+      verdict(syncOutcome(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
+    );
+    expect(verdicts).toEqual(["pass", "fail"]);
   });
 
   test("a disk that was not timed decides nothing", () => {

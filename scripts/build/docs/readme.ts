@@ -1,8 +1,8 @@
 /** README.md: written by hand, but for what `npm start` and `gvfx status` print. */
 import { readFileSync } from "node:fs";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
+import { production } from "../../../environments/load";
 import { parseEnvironment } from "../../../environments/parse";
-import { production } from "../../../environments/production";
 import type { Environment } from "../../../environments/schema";
 import { isShippedExample } from "../../../environments/shipped";
 import { platformModel } from "../../deploy/preview/model";

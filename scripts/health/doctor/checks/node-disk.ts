@@ -1,5 +1,5 @@
 /** Node: space, inodes, how fast writes reach the disk, and the folder of the volumes. */
-import { Size } from "../../../../contracts/units";
+import { Size, type Duration } from "../../../../contracts/units";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
@@ -82,7 +82,7 @@ function gibibytes(bytes: number): string {
   return `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }
 
-export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts): Outcome {
+export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Duration = SYNC_P99): Outcome {
   if (syncs.size === 0) return inconclusive("no disk was timed", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
@@ -95,13 +95,11 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts): Outcome {
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
-  const slow = timed.filter(
-    ({ p99, samples }) => samples < MIN_SYNC_SAMPLES || (p99 ?? Infinity) > SYNC_P99.milliseconds,
-  );
+  const slow = timed.filter(({ p99, samples }) => samples < MIN_SYNC_SAMPLES || (p99 ?? Infinity) > limit.milliseconds);
   if (slow.length === 0) return pass(words);
   return fail(
-    `${words}: more than ${SYNC_P99}, so Nomad's servers would lose their leader under load`,
-    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on an SSD or NVMe disk of its own; iostat -x 1 shows what else writes`,
+    `${words}: more than ${limit}, so Nomad's servers would lose their leader under load`,
+    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on an SSD or NVMe disk of its own; iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency`,
   );
 }
 
