@@ -5,11 +5,13 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { Duration } from "../../contracts/units";
+import { Duration, port } from "../../contracts/units";
 import { parseWriters, writersScript } from "../../scripts/migration/cutover/world/writers";
 import { legacyHost } from "../../scripts/systems/legacy/host";
+import { runScript } from "../../scripts/systems/ssh";
 
 const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
+const TARGET = { name: "legacy", user: "trader", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" };
 const has = (program: string): boolean => spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
 const isMac = process.platform === "darwin";
 
@@ -25,16 +27,10 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
     const write = (file: string, text: string): void => writeFileSync(join(home, file), text, { mode: 0o755 });
 
     /** As sshd runs it: by the user's shell, in the home directory, with the system's PATH. */
-    const run = async (script: string): Promise<string[]> => {
-      const env = { HOME: home, SHELL: shell, PATH: [join(home, "planted"), ...path, "/usr/bin", "/bin"].join(":") };
-      const { status, stdout, stderr } = spawnSync(shell, ["-c", "sh -s"], {
-        input: script,
-        cwd: home,
-        env,
-        encoding: "utf8",
-      });
-      if (status !== 0) throw new Error(stderr);
-      return stdout.split("\n");
+    const run = (script: string): Promise<string[]> => {
+      write("planted/ssh", `#!/bin/sh\n# A double of ssh.\ncd && exec "$SHELL" -c "sh -s"\n`);
+      const PATH = [join(home, "planted"), ...path, "/usr/bin", "/bin"].join(":");
+      return runScript(TARGET, script, { variables: { HOME: home, SHELL: shell, PATH } });
     };
     const host = (worker = "./start.sh") =>
       legacyHost(

@@ -13,6 +13,8 @@ import { refuseExampleHost } from "./example-hosts";
 const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Characters that are kept of ssh's errors. */
 const MAX_ERROR_LENGTH = 2_000;
+/** Ends what startup files printed: sshd runs every command by the user's shell, and zsh always reads .zshenv. */
+const OUTPUT_BEGINS = "GVFX_OUTPUT_BEGINS";
 
 export interface SshTarget {
   /** Name of the node, for messages. */
@@ -45,6 +47,8 @@ export interface ScriptRun {
   readonly signal?: AbortSignal;
   /** Sees each line of output as it comes, and may answer by a line to the script's standard input. */
   readonly onLine?: (line: string, reply: (line: string) => void) => void;
+  /** Gets what the login shell's startup files printed, if anything. It is never part of the script's output. */
+  readonly onStartupOutput?: (text: string) => void;
 }
 
 /** Any login shell can read this. It becomes root where sudo asks no password: other users may not read much of a node. */
@@ -119,7 +123,7 @@ function run(
   target: SshTarget,
   args: readonly string[],
   script: string,
-  { signal, onLine, variables }: ScriptRun,
+  { signal, onLine, onStartupOutput, variables }: ScriptRun,
 ): Promise<string[]> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(new SshFailure("interrupted", `${target.name} was not asked: interrupted`));
@@ -128,6 +132,7 @@ function run(
       ...(variables ? { env: { ...variables } } : {}),
     });
     const lines: string[] = [];
+    let begun = false;
     let stderr = "";
     const stop = (): void => {
       ssh.kill("SIGTERM");
@@ -141,8 +146,14 @@ function run(
     ssh.stdin.on("error", () => undefined);
     ssh.stderr.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString("utf8")).slice(0, MAX_ERROR_LENGTH)));
     createInterface({ input: ssh.stdout }).on("line", (line) => {
+      if (!begun && line === OUTPUT_BEGINS) {
+        begun = true;
+        const startup = lines.splice(0).join("\n");
+        if (startup !== "") onStartupOutput?.(startup);
+        return;
+      }
       lines.push(line);
-      onLine?.(line, (reply) => void ssh.stdin.write(`${reply}\n`));
+      if (begun) onLine?.(line, (reply) => void ssh.stdin.write(`${reply}\n`));
     });
     ssh.once("error", (error: NodeJS.ErrnoException) => {
       signal?.removeEventListener("abort", stop);
@@ -155,10 +166,11 @@ function run(
     });
     ssh.once("close", (status) => {
       signal?.removeEventListener("abort", stop);
-      if (status === 0) resolve(lines);
-      else reject(sshFailure(target, status, stderr));
+      if (status !== 0) reject(sshFailure(target, status, stderr));
+      else if (begun) resolve(lines);
+      else reject(new SshFailure("other", `the login shell on ${target.name} ended without running the command`));
     });
-    ssh.stdin.write(script);
+    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}\n${script}`);
     // Left open for answers; a script that needs none must not wait for it to end.
     if (!onLine) ssh.stdin.end();
   });

@@ -4,6 +4,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
+import { fail } from "../../../scripts/command/outcome";
+import { sshOutcome } from "../../../scripts/health/doctor/checks/nodes";
 import { PROBE_BODY } from "../../../scripts/health/doctor/probe/body";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
 import { UnreadableFacts } from "../../../scripts/health/doctor/probe/lines";
@@ -301,6 +303,36 @@ describe("ssh", () => {
   ])("%s", async (sshTrouble, reason) => {
     network.node("server-1", { ...fakeNodeState(1), sshTrouble });
     await expect(runScript(node, "true", { variables: { PATH: network.path } })).rejects.toMatchObject({ reason });
+  });
+
+  describe("with a login shell's startup files", () => {
+    const noisy = new FakeNetwork();
+    const variables = { PATH: noisy.path };
+    const startWith = (startup: string): void => noisy.install("ssh", `${startup}\nexec sh -s`);
+    afterAll(() => noisy.remove());
+
+    test.each(["printf noise", "echo noise", "echo"])("the output of `%s` is not the script's", async (startup) => {
+      startWith(startup);
+      const onStartupOutput = jest.fn();
+      expect(await runScript(node, "echo ran", { variables, onStartupOutput })).toEqual(["ran"]);
+      expect(onStartupOutput).toHaveBeenCalledTimes(1);
+    });
+
+    test("one that ends the shell does not pass for a script without output", async () => {
+      startWith("exit 0");
+      await expect(runScript(node, "true", { variables })).rejects.toThrow("ended without running the command");
+    });
+
+    test("doctor reads the node, and fails it for their output", async () => {
+      network.node("server-1", fakeNodeState(1));
+      noisy.install("ssh", `printf noise\nexec ${network.folder}/bin/ssh "$@"`);
+      const facts = await probeNode(node, quiet, { variables });
+      expect(facts).toMatchObject({ root: true, startupOutput: "noise" });
+      expect(await sshOutcome(node, { facts: async () => facts })).toEqual(
+        fail(expect.stringContaining('prints "noise"'), expect.stringContaining("must print nothing")),
+      );
+      expect((await probe()).startupOutput).toBeUndefined();
+    });
   });
 
   test("a machine without ssh says so", async () => {

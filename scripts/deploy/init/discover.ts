@@ -10,7 +10,6 @@ import {
 import { UserError } from "../../command/errors";
 import type { Variables } from "../../command/io";
 import { parseList } from "../../command/options";
-import { withoutStartupOutput } from "../../systems/legacy/shell";
 import { SshFailure, type SshTarget } from "../../systems/ssh";
 import {
   commonValue,
@@ -211,7 +210,7 @@ async function discoverNomad(
 
 /** The first deploy does not need the checkout, so not finding it is only noted. */
 async function discoverCheckout(context: Discovery, target: SshTarget): Promise<Checkout | undefined> {
-  const onLegacy = withoutStartupOutput((script) => context.script(target, script));
+  const onLegacy = (script: string): Promise<string[]> => context.script(target, script);
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
@@ -225,7 +224,10 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
   }
   const checkout = parseCheckout(await onLegacy(checkoutScript(folder.replace(/^~\//, ""))));
   if (!checkout)
-    throw new UserError(`${folder} on ${target.name} is no checkout of the app.\nFix: correct --legacy-checkout`);
+    throw new UserError(
+      `${folder} on ${target.name} is no checkout of the app, or cannot be read over SSH.\n` +
+        "Fix: correct --legacy-checkout. On macOS, Desktop, Documents and Downloads need Remote Login's full disk access",
+    );
   say(`Legacy: ${checkout.folder} on ${target.name}`);
   if (!checkout.dataMove.app && !context.overrides.some(({ path }) => path[0] === "dataMove" && path[1] === "app"))
     note("The legacy checkout has no git origin. Before the data move, set dataMove.app.");

@@ -4,7 +4,7 @@ import { JOBS } from "../../../contracts/services";
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
 import { commandHints } from "../connect";
-import { LOGIN_ENVIRONMENT, inCheckout, loginCommand, withoutStartupOutput } from "../legacy/shell";
+import { LOGIN_ENVIRONMENT, inCheckout, loginCommand } from "../legacy/shell";
 import { LEGACY } from "../machines";
 import { runScript } from "../ssh";
 import type { Side } from "../sides";
@@ -92,10 +92,9 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
         `so legacy's Convex shows nothing; export the variable, or add the command, ` +
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
-  const run = withoutStartupOutput((script) =>
-    runScript(machine(LEGACY), script, { variables: withoutCredentials(variables) }),
-  );
-  const lines = await run(asLoginUser(checkout, convexAdminKey));
+  const lines = await runScript(machine(LEGACY), asLoginUser(checkout, convexAdminKey), {
+    variables: withoutCredentials(variables),
+  });
   // The real script prints a heading before the key.
   const key = lines.map((line) => line.trim()).findLast((line) => instanceOfAdminKey(line) !== undefined);
   if (!key)

@@ -3,21 +3,11 @@ import { quoted } from "../../../contracts/shell";
 
 /** No env file has a line like this. */
 const END = "GVFX_END_OF_SCRIPT";
-/** Ends what the shell's startup files printed. */
-const OUTPUT_BEGINS = "GVFX_OUTPUT_BEGINS";
 /** Startup files take a second or two; one that waits for a terminal never ends. */
 const LOGIN_TIMEOUT_SECONDS = 20;
 
 /** Runs a script with `sh` on a machine and returns the lines it printed. @throws when it ends with another status than 0 */
 export type ScriptRunner = (script: string) => Promise<readonly string[]>;
-
-/** Drops the output of startup files: sshd runs every command by the user's shell, and zsh always reads .zshenv. */
-export const withoutStartupOutput =
-  (run: ScriptRunner): ScriptRunner =>
-  async (script) => {
-    const lines = await run(`printf '\\n%s\\n' ${OUTPUT_BEGINS}\n${script}`);
-    return lines.slice(lines.indexOf(OUTPUT_BEGINS) + 1);
-  };
 
 /**
  * Runs scripts in the checkout, as the login user: the ssh client becomes root where it may, and what
@@ -26,7 +16,7 @@ export const withoutStartupOutput =
 export const checkoutRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>
   (body) =>
-    withoutStartupOutput(run)(inCheckout(checkout, body));
+    run(inCheckout(checkout, body));
 
 export function inCheckout(checkout: string, body: string): string {
   return [

@@ -166,10 +166,15 @@ async function judged(node: ProbedNode, context: DoctorContext, judge: Judge): P
   }
 }
 
-async function sshOutcome(node: ProbedNode, context: DoctorContext): Promise<Outcome> {
+export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, "facts">): Promise<Outcome> {
   try {
-    await context.facts(node);
-    return pass(`${node.user}@${node.host}`);
+    const { startupOutput } = await context.facts(node);
+    return startupOutput === undefined
+      ? pass(`${node.user}@${node.host}`)
+      : fail(
+          `its login shell prints ${JSON.stringify(startupOutput.slice(0, 60))}, which breaks Terraform's uploads by scp`,
+          `Let ${node.user}'s shell startup files print only at a terminal. This must print nothing: ssh -p ${node.port} ${node.user}@${node.host} true`,
+        );
   } catch (error) {
     if (error instanceof UnreadableFacts)
       return inconclusive(

@@ -63,6 +63,8 @@ export interface NodeFacts {
   readonly system: string;
   readonly architecture: string;
   readonly login: string;
+  /** What the login shell printed before the script ran. */
+  readonly startupOutput?: string;
   /** The script ran as root, by sudo or directly. */
   readonly root: boolean;
   /** Whether a time service keeps the clock; undefined when the node cannot say. */

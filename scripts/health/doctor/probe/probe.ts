@@ -14,8 +14,10 @@ export async function probeNode(
 ): Promise<NodeFacts> {
   let askedAt = 0;
   let best: ClockOffset | undefined;
+  let startupOutput: string | undefined;
   const lines = await runScript(node, probeScript(plan), {
     ...options,
+    onStartupOutput: (text) => (startupOutput = text),
     onLine: (line, answer) => {
       const now = preciseNow();
       if (line === CLOCK_QUESTION) {
@@ -28,7 +30,7 @@ export async function probeNode(
       }
     },
   });
-  return parseFacts(lines, best);
+  return { ...parseFacts(lines, best), startupOutput };
 }
 
 /** Milliseconds since the epoch, finer than whole ones. */

@@ -22,7 +22,7 @@ const SYNC_LIMIT_SECONDS = 8;
 const COMMAND_LIMIT_SECONDS = 8;
 const REACH_LIMIT_SECONDS = 4;
 
-/** First and last line of what the script prints; a login shell may print other lines before. */
+/** First and last line of what the script prints. */
 export const BEGIN = "@gvfx-probe";
 export const END = "@gvfx-probe-end";
 /** The script asks for a line, and answers it by its clock. */

@@ -1,7 +1,6 @@
 /** Where a worker connects to, and from which address. */
 import { quoted } from "../../../../contracts/shell";
 import { mostReportedAddress } from "../../../systems/address-services";
-import { withoutStartupOutput } from "../../../systems/legacy/shell";
 import type { WorkerMachine } from "./machines";
 
 /** The app's own, where nothing else is set (backend/src/integrations/bingx: client.ts and ws.ts). */
@@ -21,5 +20,5 @@ export async function publicAddress(
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
   const ask = `for url in ${askedAt.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
-  return mostReportedAddress(await withoutStartupOutput(run)(ask));
+  return mostReportedAddress(await run(ask));
 }

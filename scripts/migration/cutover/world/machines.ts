@@ -1,5 +1,4 @@
 /** The workers of every machine that can run one. */
-import { withoutStartupOutput } from "../../../systems/legacy/shell";
 import type { WorkerProcess, Workers } from "../world";
 import { parseWriters, writersScript } from "./writers";
 
@@ -22,7 +21,7 @@ export async function findWorkers({ machines, exchange }: MachinesOptions): Prom
   const looks = await Promise.all(
     machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {
       try {
-        return parseWriters(await withoutStartupOutput(run)(script), name);
+        return parseWriters(await run(script), name);
       } catch (error) {
         return `${name} (${error instanceof Error ? error.message : String(error)})`;
       }
