@@ -1,6 +1,7 @@
 /** How the operator's machine gets at the lease. */
 import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
+import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { gvfxFor } from "../command/invocation";
 import type { Connection } from "../systems/connection";
@@ -71,14 +72,17 @@ export function leaseAccess(connection: Connection): LeaseAccess {
 export function leaseCommands(env: Environment): Commands {
   const gvfx = gvfxFor(env.name);
   const help = commandHints(env);
-  const { checkout, pidFiles, commands } = env.legacy;
+  const { pidFiles, commands } = env.legacy;
+  const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
+  // Only an interactive login shell has Bun on its PATH. A lab is entered without one.
+  const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoted(commands.startWorker)}`;
   return {
     status: `${gvfx} lease status`,
     why: help.job("gvfx-worker"),
     deploy: help.deployStack("cutover"),
     give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED}` : ""}`,
     // By the pid file, and by name: the app's own stop forgets the PID before the worker is gone. The brackets keep the shell that asks out of the answer.
-    startLegacy: help.onLegacy(`cd ${checkout} && ${commands.startWorker}`),
+    startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
     ),

@@ -37,7 +37,7 @@ export interface HostStatus {
 /** Why nobody can tell which Convex a running writer uses, and the fix. */
 export const describeUnknownConvex = (writer: string): string =>
   `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
-  `Fix: set legacy.host.ssh.user to the user that it runs as, and start it with the variable exported (set -a; . backend/.env)`;
+  `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
 
 export interface HostFile {
   readonly text: string;

@@ -1,4 +1,5 @@
 /** Suggested commands for a real environment. */
+import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
 import { evaluationCommand, stopCommand } from "../nomad/dead-allocations";
@@ -30,7 +31,7 @@ export function operatorHints(env: Environment): CommandHints {
     vault: `${gvfx} doctor`,
     sealed: "docs/runbooks/vault-sealed.md",
     configuration: (node) => on(node, `ls -l ${configDir}`),
-    onLegacy: (words) => `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} '${words}'`,
+    onLegacy: (words) => `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} ${quoted(words)}`,
     vaultName: "Vault",
   };
 }
