@@ -98,7 +98,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
       : []),
     check("clock", "clock", (facts) => clockCheck(node, facts)),
     check("disk", "disk space", (facts) => spaceOutcome(env, node, facts)),
-    check("fsync", "synchronous writes", (facts) => syncOutcome(node, facts)),
+    check("fsync", "synchronous writes", (facts) => syncOutcome(node, facts, env.nomad.maxSyncLatency)),
     check("address", "tailnet address", (facts) => addressOutcome(node, facts)),
     ...(env.tailnet.enabled
       ? [
