@@ -165,12 +165,12 @@ job "gvfx-objectstore" {
           set -eu
           permit=/data/.gvfx-first-boot
           if [ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]; then mkdir -p /data/.minio.sys; fi
-          rm -f "$permit"
           if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
             echo "minio: the volume at /data is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
             echo "minio: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
             exit 78
           fi
+          rm -f "$permit"
           exec "$(command -v silo || echo minio)" server /data
         EOT
       }

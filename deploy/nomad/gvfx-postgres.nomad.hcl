@@ -181,12 +181,12 @@ job "gvfx-postgres" {
             sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
             mv -T "$staging" "$PGDATA"
           fi
-          rm -f "$permit"
           if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
             echo "postgres: the volume at $PGDATA is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
             echo "postgres: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
             exit 78
           fi
+          rm -f "$permit"
           # The superuser's password is what Nomad Variables says, also after a rotation: the image sets it at a first boot alone. In this
           # container the socket is trusted; the password goes through a variable of psql, never through an argument.
           (
