@@ -75,7 +75,10 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
   for (const { id, mend } of failed) {
     const script = mend!.slice(mend!.indexOf("\n") + 1);
     log(`${id}: ${mend}`);
-    await shell(id.split(".")[0], `export CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}\n${script}`);
+    await shell(
+      NODES.find((node) => id.startsWith(node)) ?? NODES[0],
+      `export CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}\n${script}`,
+    );
   }
   return failed.length;
 }
@@ -118,6 +121,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(commands[1], { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
+    expect(await applyDoctorsFixes(".autopilot")).toBe(1);
     await type(commands[1]);
   });
 

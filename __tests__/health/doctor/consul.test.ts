@@ -1,6 +1,8 @@
 /** Checks of Consul, against a double that answers as Consul 1.21 does. */
 import { serversOutcome, versionsOutcome } from "../../../scripts/health/doctor/checks/consul";
 import type { ConsulServer } from "../../../scripts/systems/consul/client";
+import { parseEnvironment } from "../../../environments/parse";
+import { colocated } from "../../environments/colocated";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
@@ -25,6 +27,22 @@ const ALL = ["answers", "datacenter", "clock", "acls", "default-deny", "token", 
 
 test.each(ALL)("%s passes against a Consul that is as the environment says", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
+});
+
+test("a server that is healthy but has no vote yet is not counted", async () => {
+  state.servers[2].Voter = false;
+  expect(await check("servers")).toMatchObject({ verdict: "fail" });
+});
+
+test.each([
+  [0, "fail"],
+  [2, "fail"],
+  [3, "pass"],
+])("with the servers on the nodes, autopilot's min-quorum of %i: %s", async (minQuorum, verdict) => {
+  state.minQuorum = minQuorum;
+  const env = parseEnvironment("production", colocated);
+  const doubled = { ...env, consul: { ...env.consul, address: double.url } };
+  expect(await runCheck(doubled, "consul.autopilot", { consulToken: SECRETS.consul })).toMatchObject({ verdict });
 });
 
 const DEFECTS: readonly (readonly [string, (s: ConsulState) => void, string, string, RegExp])[] = [

@@ -17,6 +17,7 @@ export interface ConsulServer {
   /** Without its port. */
   readonly address: string;
   readonly version: string;
+  /** And a voter. A server that has just joined is healthy for ten seconds before it counts for the quorum. */
   readonly healthy: boolean;
 }
 
@@ -31,7 +32,15 @@ const CHECKS_TIMEOUT = Duration.seconds(6);
 
 const healthSchema = z.object({
   Servers: z
-    .array(z.object({ Name: z.string(), Address: z.string(), Version: z.string(), Healthy: z.boolean() }))
+    .array(
+      z.object({
+        Name: z.string(),
+        Address: z.string(),
+        Version: z.string(),
+        Healthy: z.boolean(),
+        Voter: z.boolean(),
+      }),
+    )
     .nullable(),
 });
 const tokenSchema = z.object({
@@ -120,7 +129,7 @@ export class ConsulClient {
       name: s.Name,
       address: s.Address.replace(/:\d+$/, ""),
       version: s.Version.replace(/\+.*$/, ""),
-      healthy: s.Healthy,
+      healthy: s.Healthy && s.Voter,
     }));
   }
 

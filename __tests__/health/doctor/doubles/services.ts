@@ -26,7 +26,8 @@ export interface ConsulState {
   mayWriteAcls: boolean;
   tokenExpires?: string;
   mayReadServers: boolean;
-  servers: { Name: string; Address: string; Version: string; Healthy: boolean }[];
+  servers: { Name: string; Address: string; Version: string; Healthy: boolean; Voter: boolean }[];
+  minQuorum?: number;
 }
 
 export function consulState(): ConsulState {
@@ -35,6 +36,7 @@ export function consulState(): ConsulState {
     Address: `100.64.0.${20 + n}:8300`,
     Version: "1.21.4",
     Healthy: true,
+    Voter: true,
   });
   return {
     acls: true,
@@ -74,6 +76,8 @@ export function consul(state: ConsulState): Respond {
     if (path.startsWith("/v1/kv/")) return allowed ? { status: 404 } : FORBIDDEN;
     if (path === "/v1/internal/acl/authorize")
       return { body: [{ Resource: "acl", Access: "write", Allow: token && state.mayWriteAcls }] };
+    if (path === "/v1/operator/autopilot/configuration")
+      return { body: { CleanupDeadServers: true, MinQuorum: state.minQuorum ?? 0 } };
     if (path === "/v1/operator/autopilot/health")
       return token && state.mayReadServers
         ? { status: state.servers.every((s) => s.Healthy) ? 200 : 429, body: { Healthy: true, Servers: state.servers } }

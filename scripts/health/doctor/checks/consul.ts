@@ -85,19 +85,25 @@ async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
       );
 }
 
-/** A removed server costs availability, not safety, so this is advice. */
+/** A server that was removed returns without a vote at first. Losing another node then stops Consul, and with it the worker. */
 async function autopilot({ consul, env }: DoctorContext): Promise<Outcome> {
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
   if (removes === undefined) return inconclusive("the token may not read it (operator:read)", GIVE_TOKEN);
-  return pass(
-    removes
-      ? `removes a stopped server, which ends the sessions on its node; recommended: consul operator autopilot set-config -min-quorum=${length}`
-      : "keeps a stopped server",
-  );
+  if (!removes) return pass("keeps a stopped server");
+  const command = `consul operator autopilot set-config -min-quorum=${length}`;
+  return allNodes(env).some(({ tailnetAddress }) => env.consul.servers.some((server) => server === tailnetAddress))
+    ? fail(
+        "removes a stopped server within seconds, so restarting one node after another can cost Consul its quorum",
+        `On one server, with a management token in CONSUL_HTTP_TOKEN:\n${command}`,
+      )
+    : pass(`removes a stopped server; recommended: ${command}`);
 }
 
-const allNodes = ({ nodes, witness }: Environment): { readonly name: string }[] => [...nodes, witness];
+const allNodes = ({ nodes, witness }: Environment): Pick<Environment["witness"], "name" | "tailnetAddress">[] => [
+  ...nodes,
+  witness,
+];
 const runsOnNodes = (env: Environment): boolean => allNodes(env).some(({ name }) => hasExistingConsul(env, name));
 const listVersions = (servers: readonly ConsulServer[]): string =>
   [...new Set(servers.map((server) => server.version))].join(", ");
