@@ -63,5 +63,6 @@ export type Deployment = z.output<typeof deploymentSchema>;
 export const variableSchema = z.object({ Items: z.record(z.string(), z.string()) });
 
 export function formatTaskEvent({ Type, DisplayMessage }: z.output<typeof eventSchema>): string {
-  return [Type, DisplayMessage].filter(Boolean).join(": ");
+  // Nomad lists several errors on lines of their own, which would break a table.
+  return [Type, DisplayMessage?.replace(/\s*\n\s*/g, " ").trim()].filter(Boolean).join(": ");
 }
