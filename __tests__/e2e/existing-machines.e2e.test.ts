@@ -193,13 +193,22 @@ describeUnless(labMissing(), "existing machines", () => {
       const before = (await ticks().read()).at(-1)!.node;
       const killedAt = ticks().clock.now();
       await gvfxLab("break", "kill", node);
-      await ticks().expectOneWorker("nomad", node);
-      const stretches = (await ticks().read(node)).filter(({ to }) => to > killedAt);
-      const pause = Math.max(0, ...stretches.slice(1).map(({ from }, index) => from - stretches[index].to));
-      log(`  the worker was on ${before}; no worker ran for ${(pause / 1_000).toFixed(1)} s`);
+      // The next leaders are elected, and the survivors know of the loss.
+      await eventually(RECOVER_WITHIN_S, async () => {
+        const { output } = await onLaptop(`${GVFX} status`, { accept: [1] });
+        expect(output).toMatch(new RegExp(`Consul +leader 100.*${node} not healthy[^]*${node} not alive`));
+        expect(output).toMatch(/gvfx-worker +service +1 +1 +1 /);
+      });
+      // A worker does not start without its stores.
+      if (node !== environment.dataPlane.node) await ticks().expectOneWorker("nomad", node);
       await gvfxLab("heal");
       await awaitHealthy();
       await ticks().expectOneWorker("nomad");
+      const stretches = (await ticks().read()).filter(({ to }) => to > killedAt - 1_000);
+      const pauses = stretches
+        .slice(1)
+        .map(({ from }, index) => `${((from - stretches[index].to) / 1_000).toFixed(1)} s`);
+      log(`  the worker was on ${before}; pauses without a worker: ${pauses.join(", ") || "none"}`);
     });
 
   check("two workers ran for 0 ms", 1, async () => {
