@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { RunResult } from "../run";
+import { terraformBinary } from "./binary";
 
 /** Runs Terraform in a stack's folder. @throws RunFailed when its status is not accepted */
 export type RunTerraform = (args: readonly string[], accept: readonly number[]) => Promise<RunResult>;
@@ -28,10 +29,12 @@ export function applyArguments({ replace = [], targets = [] }: ApplyOptions): st
 /** Status of a plan that would change something. */
 export const CHANGES = 2;
 
-/** Initializes where the stack requires other providers or another state than before. @param folder of the stack */
+/** Initializes where the program, the providers or the state differ from before: OpenTofu locks other providers than Terraform. @param folder of the stack */
 export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
   const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };
-  const wanted = createHash("sha256").update(JSON.stringify(terraform)).digest("hex");
+  const wanted = createHash("sha256")
+    .update(JSON.stringify([terraformBinary(), terraform]))
+    .digest("hex");
   const marker = markerIn(folder);
   if (existsSync(marker) && readFileSync(marker, "utf8") === wanted) return;
   await init();
