@@ -128,8 +128,8 @@ describeUnless(labMissing(), "existing machines", () => {
   step("deploy reaches a healthy platform", 30, async () => {
     theirs = await readTheirs();
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
-    await onLaptop("cat >/root/secrets.env", { input: secrets });
-    const output = await type(`${commands[2]} --yes --dotenv /root/secrets.env`);
+    await onLaptop("cat >/home/operator/secrets.env", { input: secrets });
+    const output = await type(`${commands[2]} --yes --dotenv /home/operator/secrets.env`);
     log(`  init, doctor and deploy took ${secondsSince(began)} s`);
     expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
     await awaitHealthy();

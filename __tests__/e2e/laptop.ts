@@ -9,10 +9,10 @@ import { environment } from "./lab-fixture";
 import { log } from "./sequence";
 
 const LAPTOP = containerName("operator");
-const CLONE = "/root/platform";
+const CLONE = "/home/operator/platform";
 /** Stands for a checkout of the app: it has the stand-ins for its Convex functions. */
-export const APP_CHECKOUT = "/root/app";
-const PROFILE = "/root/operator.sh";
+export const APP_CHECKOUT = "/home/operator/app";
+const PROFILE = "/home/operator/operator.sh";
 
 /** Pipes the output of a shell command on this machine into one on the laptop. */
 const send = (from: string, to: string, input?: string) =>
@@ -31,12 +31,12 @@ export async function prepareLaptop(): Promise<void> {
   const terraform = new Terraform(environment);
   for (const stack of STACK_IDS) {
     await terraform.init(stack);
-    await send(`tar -ch -C ${terraform.folder(stack)}/.terraform/providers .`, unpackIn("/root/providers"));
+    await send(`tar -ch -C ${terraform.folder(stack)}/.terraform/providers .`, unpackIn("/home/operator/providers"));
   }
   await send(
     "cat",
-    "cat >/root/.terraformrc",
-    'provider_installation {\n  filesystem_mirror {\n    path = "/root/providers"\n  }\n}\n',
+    "cat >/home/operator/.terraformrc",
+    'provider_installation {\n  filesystem_mirror {\n    path = "/home/operator/providers"\n  }\n}\n',
   );
   await send(
     "tar -c -C lab/convex-app .",
@@ -44,7 +44,7 @@ export async function prepareLaptop(): Promise<void> {
   );
 
   const { consul, sshPrivateKey } = labAccess(environment);
-  const profile = `export SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
+  const profile = `export HOME=/home/operator SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
 export CONSUL_HTTP_TOKEN=${consul.token} TAILSCALE_API_KEY=${controlServerKey()}
 # The control server's CA.
 export SSL_CERT_FILE=/etc/tailnet/ca.pem NODE_EXTRA_CA_CERTS=/etc/tailnet/ca.pem

@@ -1,0 +1,21 @@
+/** Terraform destroys a resource whose address has gone. The fixture lists what each release synthesized for its production.ts. */
+import { STACK_IDS } from "../../contracts/stacks";
+import { parseEnvironment } from "../../environments/parse";
+import first from "../environments/releases/10bdb83.json";
+import second from "../environments/releases/6530c7e.json";
+import released from "./released-addresses.json";
+import { synthesizeStacks } from "./synthesized";
+
+test.each([
+  ["10bdb83", first[0], released["10bdb83"]],
+  ["6530c7e", second[0], [...released["10bdb83"], ...released["added in 6530c7e"]]],
+])("the environment file of %s keeps every resource", (_release, file, addresses) => {
+  const stacks = synthesizeStacks(parseEnvironment("production", file));
+  const present = STACK_IDS.flatMap((id) =>
+    Object.entries(stacks[id].resource ?? {}).flatMap(([type, resources]) =>
+      Object.keys(resources).map((name) => `${id} ${type}.${name}`),
+    ),
+  );
+  expect(addresses.length).toBeGreaterThan(100);
+  expect(addresses.filter((address) => !present.includes(address))).toEqual([]);
+});
