@@ -54,8 +54,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
 };
 /** They write into the checkout, start local tools or take their address as an argument. */
 const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill report"];
-/** They end for another reason: doctor lists the values, and the others need a lab, GitHub, HCP Terraform or a snapshot. */
-const OTHER_ENDING = /^(doctor|lab|review|hcp|data validate)\b/;
+/** They end for another reason: doctor lists the values, init reads no environment, and the others need a lab, GitHub, HCP Terraform or a snapshot. */
+const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate)\b/;
 
 const namesBelow = (command: Command): string[] => [
   ...(command.parent && (command.commands.length === 0 || answersItself(command)) ? [commandPath(command)] : []),

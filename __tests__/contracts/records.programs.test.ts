@@ -67,8 +67,10 @@ test.each([
     Object.values(JSON.parse(readFileSync(join(copy, "out/stacks", stack, "cdk.tf.json"), "utf8")).resource[type]);
   const jobs = resources("app", "nomad_job").filter(({ jobspec }) => jobspec.includes(`${key}={{`));
   expect(jobs.map(({ jobspec }) => JSON.parse(jobspec).ID)).toEqual(readers);
-  const policies = resources("foundation", "vault_policy").filter(({ policy }) => policy.includes(`/data/${path}"`));
-  expect(policies.map(({ name }) => name)).toEqual(["gvfx-secrets-operator", ...readers.map((job) => `gvfx-${job}`)]);
+  const policies = resources("foundation", "nomad_acl_policy").filter(({ rules_hcl }) =>
+    rules_hcl.includes(`"secrets/${path}"`),
+  );
+  expect(policies.map(({ name }) => name)).toEqual(["gvfx-operator", ...readers.map((job) => `gvfx-secrets-${job}`)]);
 });
 
 test("npm run contracts compares and imports a file, and keeps the catalog's comments", () => {

@@ -89,7 +89,12 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
       prompt: async () => "typed-value",
     });
     expect([await value("API_TOKEN"), await value("BINGX_API_KEY")]).toEqual(["legacy-token-1", "bingx-1"]);
-    expect(await listed("secret")).toEqual(secretVariables().sort());
+    // No job reads the registry's path, and nothing was given for it.
+    expect(await listed("secret")).toEqual(
+      secretVariables()
+        .filter((path) => path !== secretVariable("ops/registry"))
+        .sort(),
+    );
     expect(output).not.toMatch(/vault|legacy-token-1|bingx-1|typed-value/i);
     expect((await secrets(["check"])).status).toBe(0);
   });

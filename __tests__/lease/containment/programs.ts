@@ -107,7 +107,7 @@ export class Folder {
   planted(module: string, ...defects: readonly (readonly [text: string, by: string])[]): string {
     const folder = mkdtempSync(join(this.path, "planted-"));
     chmodSync(folder, 0o755);
-    for (const file of readdirSync(MODULES).filter((name) => name.startsWith("containment")))
+    for (const file of readdirSync(MODULES).filter((name) => name.endsWith(".mjs")))
       cpSync(join(MODULES, file), join(folder, file));
     let source = readFileSync(join(folder, module), "utf8");
     for (const [text, by] of defects) {
