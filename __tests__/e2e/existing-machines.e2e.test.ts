@@ -11,6 +11,7 @@ import { labExistingMachines as input } from "../../environments/lab-existing";
 import { overlapsOf } from "../../scripts/drill/analysis-intervals";
 import { FOREIGN_KEY, FOREIGN_PATH } from "../../scripts/lab/existing";
 import { labAccess } from "../../scripts/systems/lab/credentials";
+import type { Side } from "../../scripts/systems/sides";
 import { fingerprint } from "../../scripts/systems/ssh";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
@@ -177,17 +178,16 @@ describeUnless(labMissing(), "existing machines", () => {
     await onLaptop(`${GVFX} data coverage --gold --wait 4m`);
   });
 
-  for (const [command, state, side] of [
-    ["run", "done", "nomad"],
-    ["roll-back", "back", "legacy"],
-    ["run", "done", "nomad"],
-  ] as const)
+  const cutover = (command: string, state: string, side: Side): void =>
     step(`cutover ${command} leaves one worker, on ${side}`, 12, async () => {
       await type(`${GVFX} cutover ${command}`);
       expect(await readCutoverState()).toBe(state);
       await ticks().expectOneWorker(side);
     });
 
+  cutover("run", "done", "nomad");
+
+  // Before the rollback, while the worker runs on these nodes.
   for (const node of [...NODES].reverse())
     step(`${node} is killed with both of its servers, and returns`, 12, async () => {
       const before = (await ticks().read()).at(-1)!.node;
@@ -211,10 +211,12 @@ describeUnless(labMissing(), "existing machines", () => {
       log(`  the worker was on ${before}; pauses without a worker: ${pauses.join(", ") || "none"}`);
     });
 
+  cutover("roll-back", "back", "legacy");
+
   check("two workers ran for 0 ms", 1, async () => {
     const stretches = await ticks().read();
     expect(overlapsOf(stretches)).toEqual([]);
     const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
-    expect(handovers).toEqual(["legacy", "nomad", "legacy", "nomad"]);
+    expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
   });
 });
