@@ -137,6 +137,14 @@ export interface BackupStatus {
   readonly repository?: string;
   /** Node that held the data then. Where the environment names another one, the backups are on another volume, too. */
   readonly dataNode?: string;
+  /** Node whose volume holds that repository. It is `dataNode` while only one app node is left. */
+  readonly node?: string;
+  /** Time of the newest base backup. */
+  readonly base?: string;
+  /** Start of the newest unbroken range of recovery points; absent without a stream. */
+  readonly recoverableFrom?: string;
+  /** Id of the stream that continues this range. */
+  readonly stream?: string;
   /** When the repository was last checked without a finding. */
   readonly checked?: string;
 }

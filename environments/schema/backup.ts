@@ -1,7 +1,7 @@
 /** Backups of the data plane: how often, how long they are kept, where else they go, and what makes them late. */
 import * as z from "zod";
 import { authoritySchema } from "./authority";
-import { count, duration, urlOrSecret, nonEmpty, withExample } from "./fields";
+import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
 const refused = (reason: string) => z.strictObject({ permitted: z.literal(false), reason: nonEmpty(reason) });
 
@@ -17,6 +17,14 @@ export const backupSchema = z.strictObject({
    * One failed run that the next makes good is then no alert.
    */
   lateAfter: duration("30m"),
+  /** Time between two base backups. A restore replays up to this much WAL. */
+  baseEvery: duration("24h"),
+  /** How far back a point-in-time restore reaches. */
+  keepWal: duration("7d"),
+  /** WAL that the data node keeps for a stopped receiver (`max_slot_wal_keep_size`). Beyond it the WAL chain breaks, and a new base backup follows. */
+  maxSlotWal: size("4GiB"),
+  /** There is an alert when the newest recovery point of the continuous backup is older than this. */
+  maxLag: duration("2m"),
   /** How many of the newest backups are kept. Of older ones, one a day and one a week are kept. */
   keepLast: count(144),
   keepDaily: count(14),

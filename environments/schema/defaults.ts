@@ -186,6 +186,10 @@ export function defaultsFor(file: unknown) {
       backup: {
         interval: "10m",
         lateAfter: "30m",
+        baseEvery: "24h",
+        keepWal: "7d",
+        maxSlotWal: "4GiB",
+        maxLag: "2m",
         keepLast: 144,
         keepDaily: 14,
         keepWeekly: 8,
