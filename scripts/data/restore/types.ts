@@ -9,6 +9,25 @@ export interface RestorePoint {
   readonly id: string;
   /** When its run began to store it. What was committed before the run's dump is in it: its manifest says exactly. */
   readonly time: Date;
+  /** Absent: the base backup alone is restored. */
+  readonly replay?: Replay;
+}
+
+/** What is applied to a base backup to reach a later time. */
+export interface Replay {
+  /** The stream's id. */
+  readonly stream: string;
+  /** Run id of the base backup. */
+  readonly base: string;
+  /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
+  readonly source:
+    { readonly kind: "snapshot"; readonly id: string } | { readonly kind: "live"; readonly node: string };
+  /** Time of the source's mark when the point was chosen. The mark's LSN is read with the stream. */
+  readonly until: Date;
+  /** The recovery point: what was committed up to this time is restored. Not after `until`. */
+  readonly to: Date;
+  /** Size of the source, for the space estimate. @default unknown */
+  readonly bytes?: number;
 }
 
 /** Where the repository is read: on the disk of an app node, or at the environment's S3 address. */
@@ -170,13 +189,19 @@ export function shortId({ id }: Pick<RestorePoint, "id">): string {
   return id.slice(0, 8);
 }
 
+/** The time whose state a point restores. */
+export function recoveryTime({ time, replay }: RestorePoint): Date {
+  return replay?.to ?? time;
+}
+
 /** The command that puts what a request restores in place, whole: it may be pasted. @param gvfx as its commands are typed */
 export function inPlaceCommand(
   gvfx: string,
   environment: string,
   { point, target, from }: Pick<RestoreRequest, "point" | "target" | "from">,
 ): string {
-  return `${gvfx} data restore --in-place --snapshot ${shortId(point)} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
+  const time = point.replay ? ` --to ${point.replay.to.toISOString()}` : "";
+  return `${gvfx} data restore --in-place --snapshot ${shortId(point)}${time} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
 }
 
 /** The command that removes what restores left on a node. */
