@@ -32,7 +32,7 @@ const STEP_LIMIT = Duration.hours(1);
 /** Of an interval, what is left for the report and the start of the next run. The shortest interval is five minutes. */
 const RUN_MARGIN = Duration.minutes(1);
 /** Free space that a run leaves on the disk that it shares with a server of Nomad and Consul: room for their logs and snapshots of a day, many times over. */
-const RESERVE_MIB = String(Size.gibibytes(2).bytes / 2 ** 20);
+export const RESERVE_MIB = String(Size.gibibytes(2).bytes / 2 ** 20);
 /** Between the clocks of the two nodes; both keep time, and a lease depends on it. */
 const CLOCK_MARGIN = Duration.minutes(2);
 const VAULT_AUTHORITY = "local/vault-ca.pem";
@@ -139,7 +139,8 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
   };
 }
 
-function programFiles(env: Environment): TemplateSpec[] {
+/** The program of runtime/backup and its settings. @param more settings that only one job needs */
+export function programFiles(env: Environment, more: Readonly<Record<string, unknown>> = {}): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
   const settings = {
@@ -164,6 +165,7 @@ function programFiles(env: Environment): TemplateSpec[] {
     copies: s3 !== undefined,
     statusVariable: BACKUP_STATUS_VARIABLE,
     alerts: { destination, ...(format ? { format } : {}), ...(deadManUrl === undefined ? {} : { deadManUrl }) },
+    ...more,
   };
   return [
     { data: programText("backup.mjs"), destination: "local/backup.mjs" },
