@@ -73,7 +73,7 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
 }).map(([field, purpose]) => ({
   field,
   path: "ops/alert",
-  readers: [JOBS.guardian, JOBS.backup],
+  readers: [JOBS.guardian, JOBS.backup, JOBS.backupStream],
   origin: "operator",
   required: false,
   purpose,
@@ -92,7 +92,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_DB_PASSWORD",
     path: "data/postgres-backup",
-    readers: [JOBS.postgres, JOBS.backup],
+    readers: [JOBS.postgres, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "the role in Postgres that may copy the whole cluster, and nothing else",
@@ -148,7 +148,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_STORE_KEY_ID",
     path: "data/objectstore-backup",
-    readers: [JOBS.objectstore, JOBS.backup],
+    readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "the backup's access key in MinIO: reads the five buckets and their versions",
@@ -156,7 +156,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_STORE_SECRET",
     path: "data/objectstore-backup",
-    readers: [JOBS.objectstore, JOBS.backup],
+    readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "the backup's secret key in MinIO",

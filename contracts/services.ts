@@ -32,7 +32,7 @@ interface ServiceRecord {
   readonly job: `gvfx-${string}`;
   /** Consul services that it registers, and no other job may. */
   readonly registers: readonly string[];
-  /** One allocation on each app node, which Nomad does not place again by itself once it has failed. */
+  /** One allocation on each node that its constraints admit, which Nomad does not place again by itself once it has failed. */
   readonly system?: true;
   /** Section of the environment without which it is not deployed. */
   readonly onlyWith?: keyof Options;
@@ -72,6 +72,7 @@ const SERVICES = {
   },
   guardian: { job: "gvfx-guardian", registers: ["gvfx-guardian"], metrics: ["gvfx-guardian", "/metrics"] },
   backup: { job: "gvfx-backup", registers: [] },
+  backupStream: { job: "gvfx-backup-stream", registers: [], system: true },
   images: { job: "gvfx-images", registers: [] },
   binance: { job: "gvfx-binance", registers: ["gvfx-binance"], onlyWith: "binance" },
   binanceBackfill: { job: "gvfx-binance-backfill", registers: [], onlyWith: "binance" },
@@ -101,7 +102,7 @@ export function jobsOf(environment: Options): readonly JobName[] {
   }).map((key) => JOBS[key]);
 }
 
-/** Jobs of kind system: one allocation on each app node, which Nomad does not place again by itself once it has failed. */
+/** Jobs of kind system, whose failed allocations Nomad does not replace. The backup stream runs on one app node, the others on both. */
 export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => recordOf(key).system).map((key) => JOBS[key]);
 
 /** Consul services that a job registers, and no other job may. */

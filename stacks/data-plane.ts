@@ -3,6 +3,7 @@ import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import type { Environment } from "../environments/schema";
 import { backupJob } from "../constructs/jobs/backup";
+import { backupStreamJob } from "../constructs/jobs/backup-stream";
 import { convexJob } from "../constructs/jobs/convex";
 import { objectstoreJob } from "../constructs/jobs/objectstore";
 import { postgresJob } from "../constructs/jobs/postgres";
@@ -35,11 +36,18 @@ export class DataPlaneStack extends PlatformStack {
       dependsOn: [postgres.resource, objectstore.resource],
     });
     // Not protected: it keeps nothing itself, and its volume outlives it.
-    new NomadJob(this, "backup", {
+    const backup = new NomadJob(this, "backup", {
       job: backupJob(environment, images),
       ...deploy,
       preventDestroy: false,
       dependsOn: [postgres.resource, objectstore.resource],
+    });
+    // After gvfx-backup: a new stream forces a run of it, for its base backup.
+    new NomadJob(this, "backup-stream", {
+      job: backupStreamJob(environment, images),
+      ...deploy,
+      preventDestroy: false,
+      dependsOn: [backup.resource],
     });
   }
 }

@@ -11,6 +11,7 @@ import { APP_SERVICE_JOB, JOBS } from "../../contracts/services";
 import { TUNED_SERVICES } from "../../contracts/variables";
 import {
   backupJobRules,
+  backupStreamJobRules,
   deployerRules,
   guardianJobRules,
   guardianRules,
@@ -109,6 +110,14 @@ export class NomadAccess extends Construct {
       description: `Outcome of ${JOBS.backup}, and snapshots of Nomad`,
       rulesHcl: nomadPolicyText(backupJobRules(props.namespace)),
       jobAcl: { namespace: props.namespace, jobId: JOBS.backup },
+      dependsOn: [this.namespace],
+    });
+
+    new AclPolicy(this, "status-backup-stream", {
+      name: `${props.namespace}-status-backup-stream`,
+      description: `Status of ${JOBS.backupStream}, and forced runs of ${JOBS.backup}`,
+      rulesHcl: nomadPolicyText(backupStreamJobRules(props.namespace)),
+      jobAcl: { namespace: props.namespace, jobId: JOBS.backupStream },
       dependsOn: [this.namespace],
     });
   }

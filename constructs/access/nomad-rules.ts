@@ -1,5 +1,6 @@
 /** What each token holder may do in Nomad, as data. Exact names wherever a name is known. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import {
   CUTOVER_VARIABLES,
   GUARDIAN_LEDGER,
@@ -64,6 +65,7 @@ const PLAN: readonly NamespaceCapability[] = [...READ, "plan-job"];
 const DEPLOY: readonly NamespaceCapability[] = [...PLAN, "register-job", "deregister-job", "purge-job"];
 
 const CATALOG_VARIABLES = [MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)];
+const BACKUP_VARIABLES = [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE];
 /** Every entry below the ledger's folder. */
 const LEDGER = `${CUTOVER_VARIABLES}/*`;
 
@@ -105,7 +107,7 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
         variables: {
           path: {
             ...paths(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
-            ...paths([LEDGER, BACKUP_STATUS_VARIABLE], ["read"]).path,
+            ...paths([LEDGER, ...BACKUP_VARIABLES], ["read"]).path,
             ...paths(secrets, ["read", "write"]).path,
             ...paths(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
           },
@@ -124,7 +126,7 @@ export function readerRules(namespace: string): NomadRules {
     namespace: {
       [namespace]: {
         capabilities: PLAN,
-        variables: paths([...CATALOG_VARIABLES, LEDGER, BACKUP_STATUS_VARIABLE], ["read"]),
+        variables: paths([...CATALOG_VARIABLES, LEDGER, ...BACKUP_VARIABLES], ["read"]),
       },
     },
     node: { policy: "read" },
@@ -184,7 +186,7 @@ export function guardianJobRules(namespace: string): NomadRules {
         variables: {
           path: {
             ...paths([`${GUARDIAN_LEDGER}/*`, INCIDENTS_VARIABLE], ["read", "write"]).path,
-            ...paths([BACKUP_STATUS_VARIABLE], ["read"]).path,
+            ...paths(BACKUP_VARIABLES, ["read"]).path,
           },
         },
       },
@@ -197,8 +199,32 @@ export function guardianJobRules(namespace: string): NomadRules {
 /** The backup's job writes the outcome of its runs. It also takes the snapshot of Nomad's state that each backup holds. */
 export function backupJobRules(namespace: string): NomadRules {
   return {
-    namespace: { [namespace]: { variables: paths([BACKUP_STATUS_VARIABLE], ["read", "write"]) } },
+    namespace: {
+      [namespace]: {
+        variables: {
+          path: {
+            ...paths([BACKUP_STATUS_VARIABLE], ["read", "write"]).path,
+            ...paths([STREAM_STATUS_VARIABLE], ["read"]).path,
+          },
+        },
+      },
+    },
     operator: { capabilities: ["snapshot-save"] },
+  };
+}
+
+/**
+ * The backup stream publishes its status, and forces a run of the backup job when it needs a base backup.
+ * `list-jobs` shows whether one is running. Nomad grants both capabilities for a whole namespace only.
+ */
+export function backupStreamJobRules(namespace: string): NomadRules {
+  return {
+    namespace: {
+      [namespace]: {
+        capabilities: ["list-jobs", "force-periodic-job"],
+        variables: paths([STREAM_STATUS_VARIABLE], ["read", "write"]),
+      },
+    },
   };
 }
 

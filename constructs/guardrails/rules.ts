@@ -1,5 +1,5 @@
 /** The rules that hold for every job. They look at the rendered job, not at the construct that made it. */
-import { EGRESS_NETWORK, HOST_NETWORK, NODE_CLASS } from "../../contracts/services";
+import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
 import { knownFields, Misshapen } from "./fields";
 import { leasedWorker } from "./lease";
 import { groups, isBatch, tasks, type JobRule, type ReadGroup, type ReadJob } from "./rule";
@@ -119,7 +119,11 @@ export const JOB_RULES: readonly JobRule[] = [
         ),
         incompleteRestart(group) &&
           "has no complete restart policy: Nomad's default gives up after a few attempts; state it",
-        !isBatch(job) && !group.Services?.length && "registers no service, so nothing checks it; add one with a Probe",
+        // Nothing calls the backup stream. The guardian checks the age of its newest recovery point.
+        !isBatch(job) &&
+          job.ID !== JOBS.backupStream &&
+          !group.Services?.length &&
+          "registers no service, so nothing checks it; add one with a Probe",
         !isBatch(job) && Object.keys(group.Update ?? {}).length === 0 && "has no update policy; state one",
         !isBatch(job) &&
           job.Type !== "system" &&

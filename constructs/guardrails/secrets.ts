@@ -66,6 +66,7 @@ const CALLS_NOMAD: ReadonlySet<string> = new Set([
   `${JOBS.guardian}/guardian`,
   `${JOBS.backup}/collect`,
   `${JOBS.backup}/report`,
+  `${JOBS.backupStream}/mirror`,
 ]);
 
 function taskViolations(job: string | undefined, task: ReadTask): (string | false)[] {

@@ -7,6 +7,7 @@ import { metricsJob } from "../metrics/job";
 import type { JobSpec } from "../nomad/spec";
 import { apiJob, frontendJob, rlServiceJob } from "./app";
 import { backupJob } from "./backup";
+import { backupStreamJob } from "./backup-stream";
 import { binanceBackfillJob, binanceJob } from "./binance";
 import { containerJob } from "./container";
 import { convexJob } from "./convex";
@@ -27,6 +28,7 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   gateway: gatewayJob,
   guardian: guardianJob,
   backup: backupJob,
+  backupStream: backupStreamJob,
   images: imagesJob,
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,

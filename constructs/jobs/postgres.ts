@@ -18,6 +18,10 @@ export const CONVEX_ROLE = "convex";
 export const APP_ROLE = "gvfx";
 /** Copies the whole cluster over the replication protocol, and may do nothing else: it reads no table. */
 export const BACKUP_ROLE = "gvfx_backup";
+/** The replication slot that retains WAL for the receiver (runtime/wal-receiver.sh). */
+export const WAL_SLOT = "gvfx_wal";
+/** With a stream's id, the name of the slot that labels the stream's data folder. It retains no WAL. */
+export const STREAM_SLOT_PREFIX = "gvfx_stream_";
 
 /** By which the app's own Postgres client connects. @param password as it stands in a URL */
 export function appDatabaseUrl(env: Environment, password: string): string {
@@ -60,6 +64,12 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       `shared_buffers=${sharedBuffers.mib}MB`,
       "-c",
       "hba_file=/local/pg_hba.conf",
+      // A stopped receiver loses its slot before it fills the disk.
+      "-c",
+      `max_slot_wal_keep_size=${env.dataPlane.backup.maxSlotWal.mib}MB`,
+      // Full-page images are the part of the WAL that grows with the database's size rather than with the writes.
+      "-c",
+      "wal_compression=on",
     ],
     ports: ["postgres"],
     env: {
@@ -180,6 +190,9 @@ ALTER ROLE ${APP_ROLE} PASSWORD :'app_password';
 ALTER ROLE ${BACKUP_ROLE} LOGIN REPLICATION NOSUPERUSER NOCREATEDB NOCREATEROLE PASSWORD :'backup_password';
 SELECT format('CREATE DATABASE %I OWNER ${CONVEX_ROLE}', :'convex_database') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'convex_database') \\gexec
 SELECT 'CREATE DATABASE ${APP_DATABASE} OWNER ${APP_ROLE}' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '${APP_DATABASE}') \\gexec
+-- A receiver drops the label of its previous stream, but cannot know those of a backup volume that was replaced.
+SELECT count(pg_drop_replication_slot(slot_name)) AS dropped FROM (SELECT slot_name FROM pg_replication_slots
+  WHERE starts_with(slot_name, '${STREAM_SLOT_PREFIX}') ORDER BY slot_name DESC OFFSET 1) AS orphans \\gset
 \\connect ${APP_DATABASE}
 ${SERIALIZE_DDL}
 SQL

@@ -44,6 +44,7 @@ const ORDER: readonly JobName[] = [
   JOBS.postgres,
   JOBS.objectstore,
   JOBS.convex,
+  JOBS.backupStream,
   JOBS.binance,
   JOBS.rlService,
   JOBS.api,

@@ -1,0 +1,127 @@
+/**
+ * Continuous backup, on the app node that does not hold the data. Task `wal` receives Postgres' WAL and task `mirror`
+ * copies new objects, both into the backup volume (contracts/backup-stream.ts), from where gvfx-backup stores them.
+ *
+ * It is a system job for one node: a service job that cannot be placed would fail every deploy while that node is lost.
+ */
+import { BACKUP_MOUNT } from "../../contracts/backup";
+import { STREAM_STATUS_VARIABLE, STREAMS_FOLDER } from "../../contracts/backup-stream";
+import { imageReference, type ImageLock } from "../../contracts/images";
+import { ALERT_FIELDS } from "../../contracts/secrets";
+import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
+import { Duration, Size } from "../../contracts/units";
+import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
+import type { Environment } from "../../environments/schema";
+import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
+import { stableJson } from "../nomad/render";
+import type { JobSpec, TaskSpec } from "../nomad/spec";
+import { PRIORITY, RESTART_FOR_EVER, updatePolicy } from "./policies";
+import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT } from "./postgres";
+import { programText } from "./program";
+import { secretAccess } from "./secret-syntax";
+import { secretEnvTemplate } from "./templates";
+
+const STREAMS = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
+/** After this much silence, receiver and server drop their connection. */
+const LONGEST_SILENCE = Duration.seconds(10);
+
+export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
+  return {
+    id: JOBS.backupStream,
+    region: env.nomad.region,
+    datacenter: env.nomad.datacenter,
+    namespace: env.nomad.namespace,
+    priority: PRIORITY.backup,
+    rationale:
+      `timeout ${timeoutSeconds(env)} s: Postgres' shutdown waits this long for a frozen receiver; ` +
+      `not on the data node: one lost node must not take both`,
+    group: {
+      kind: "system",
+      name: "stream",
+      nodes: 1,
+      constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
+      ports: [],
+      services: [],
+      // Lost with its node, and restarted when that returns: both tasks resume from the volume.
+      disconnect: { replace: true, reconcile: "best_score" },
+      restart: RESTART_FOR_EVER,
+      update: updatePolicy(env),
+      shutdownDelay: Duration.seconds(0),
+      volume: { name: "backups", source: hostVolume(JOBS.backup) },
+      tasks: [receiver(env, lock), mirror(env, lock)],
+    },
+  };
+}
+
+/** Postgres' fast shutdown waits for its WAL senders, and needs most of the kill timeout for its checkpoint. */
+function timeoutSeconds({ dataPlane }: Environment): number {
+  return Math.max(3, Math.min(LONGEST_SILENCE.seconds, Math.floor(dataPlane.killTimeout.seconds / 3)));
+}
+
+function commonTask(env: Environment): Omit<TaskSpec, "name" | "image" | "resources"> {
+  return {
+    // The stream is unencrypted, so only root may read it.
+    user: "root",
+    mount: { volume: "backups", destination: BACKUP_MOUNT },
+    killSignal: "SIGTERM",
+    // Neither has anything to finish.
+    killTimeout: Duration.seconds(5),
+    dnsServer: NODE_TAILNET_ADDRESS,
+    init: true,
+    ...secretAccess(env, JOBS.backupStream),
+  };
+}
+
+function receiver(env: Environment, lock: ImageLock): TaskSpec {
+  return {
+    ...commonTask(env),
+    name: "wal",
+    image: imageReference(env.images.postgres, lock.postgres),
+    entrypoint: ["/bin/bash", "/local/wal-receiver.sh"],
+    env: {
+      POSTGRES_SERVER: `host=${serviceName("postgres")}.service.${env.consul.domain} port=${env.ports.postgres} user=${BACKUP_ROLE}`,
+      STREAMS_FOLDER: STREAMS,
+      WAL_SLOT,
+      STREAM_SLOT_PREFIX,
+      RESERVE_MIB: String(BACKUP_DISK_RESERVE.mib),
+      TIMEOUT_SECONDS: String(timeoutSeconds(env)),
+    },
+    templates: [
+      secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_DB_PASSWORD"]),
+      { data: programText("wal-receiver.sh"), destination: "local/wal-receiver.sh", perms: "0755" },
+    ],
+    // The page cache of the segments that it writes counts towards the limit.
+    resources: { cpuMhz: 100, memory: Size.mebibytes(64), memoryMax: Size.mebibytes(256) },
+  };
+}
+
+function mirror(env: Environment, lock: ImageLock): TaskSpec {
+  const { destination, format } = env.alerts;
+  const settings = {
+    environment: env.name,
+    namespace: env.nomad.namespace,
+    buckets: Object.values(CONVEX_BUCKETS).sort(),
+    objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
+    streamsFolder: STREAMS,
+    reserveBytes: BACKUP_DISK_RESERVE.bytes,
+    maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
+    statusVariable: STREAM_STATUS_VARIABLE,
+    backupJob: JOBS.backup,
+    dataJobs: [JOBS.postgres, JOBS.objectstore],
+    alerts: { destination, ...(format ? { format } : {}) },
+  };
+  return {
+    ...commonTask(env),
+    name: "mirror",
+    image: imageReference(env.images.backend, lock.backend),
+    command: "bun",
+    args: ["/local/backup.mjs", "mirror", "/local/settings.json"],
+    callsNomad: true,
+    templates: [
+      { data: programText("backup.mjs"), destination: "local/backup.mjs" },
+      { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
+      secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", ...ALERT_FIELDS]),
+    ],
+    resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(512) },
+  };
+}
