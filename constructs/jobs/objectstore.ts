@@ -85,6 +85,9 @@ function json(name: string, value: unknown): TemplateSpec {
   return { data: `${JSON.stringify(value, null, 2)}\n`, destination: `local/${name}.json` };
 }
 
+/** Holds one object, which the backup's mirror overwrites every second: so it is not versioned. */
+export const MARKER_BUCKET = "gvfx-backup-marker";
+
 const BUCKETS_OF_CONVEX = Object.values(CONVEX_BUCKETS).map((bucket) => `arn:aws:s3:::${bucket}`);
 const OBJECTS_OF_CONVEX = BUCKETS_OF_CONVEX.map((bucket) => `${bucket}/*`);
 
@@ -117,7 +120,7 @@ export const CONVEX_POLICY = {
   ],
 };
 
-/** The backup's key reads objects and their earlier versions, and writes nothing. */
+/** The backup's key reads objects and their earlier versions, follows MinIO's events, and writes only its marker. */
 export const BACKUP_POLICY = {
   Version: "2012-10-17",
   Statement: [
@@ -127,6 +130,9 @@ export const BACKUP_POLICY = {
       Resource: BUCKETS_OF_CONVEX,
     },
     { Effect: "Allow", Action: ["s3:GetObject", "s3:GetObjectVersion"], Resource: OBJECTS_OF_CONVEX },
+    // MinIO has no narrower resource for one ordered subscription to several buckets.
+    { Effect: "Allow", Action: ["s3:ListenNotification"], Resource: ["arn:aws:s3:::*"] },
+    { Effect: "Allow", Action: ["s3:PutObject"], Resource: [`arn:aws:s3:::${MARKER_BUCKET}/*`] },
   ],
 };
 
@@ -153,8 +159,8 @@ exec ${OBJECT_SERVER} server /data
 `;
 
 /**
- * Makes versioned buckets, and the users of Convex and of the backup with a policy
- * each. Safe to repeat: it updates what an earlier version made. Keys go through
+ * Makes Convex's versioned buckets, the marker's bucket, and the users of Convex and of the backup
+ * with a policy each. Safe to repeat: it updates what an earlier version made. Keys go through
  * standard input, never through arguments. The script uses no grep: the official
  * image has none.
  */
@@ -171,6 +177,7 @@ for bucket in ${Object.values(CONVEX_BUCKETS).join(" ")}; do
   mc --quiet version enable "gvfx/$bucket" >/dev/null
   mc --quiet ilm rule import "gvfx/$bucket" </local/lifecycle.json >/dev/null
 done
+mc --quiet mb --ignore-existing gvfx/${MARKER_BUCKET}
 user() { # POLICY KEY SECRET
   printf '%s\\n%s\\n' "$2" "$3" | mc --quiet admin user add gvfx >/dev/null
   mc --quiet admin policy create gvfx "$1" "/local/$1-policy.json" >/dev/null

@@ -2,7 +2,9 @@
  * The steps of a backup that no official program does. Runs on Bun and on Node 20
  * and later.
  *
- *   bun backup.mjs collect|report SETTINGS.json
+ *   bun backup.mjs collect|report|mirror SETTINGS.json
+ *
+ * `mirror` is the task of gvfx-backup-stream, and runs until it is stopped.
  *
  * Secrets come by environment: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET,
  * CONSUL_SNAPSHOT_TOKEN, those of alerts; VAULT_TOKEN and NOMAD_TOKEN from Nomad.
@@ -13,8 +15,10 @@ import { join } from "node:path";
 import { ALERT_SECRETS } from "../guardian/destination.mjs";
 import { describe } from "../guardian/http.mjs";
 import { collect } from "./collect.mjs";
+import { Mirror } from "./mirror.mjs";
 import { report } from "./report.mjs";
 import { Run } from "./run.mjs";
+import { Supervisor } from "./supervisor.mjs";
 import { VERSION } from "./version.mjs";
 
 const SECRETS = ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", "CONSUL_SNAPSHOT_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "VAULT_TOKEN"];
@@ -30,24 +34,49 @@ function clean(message) {
 /** @param {string} name @returns {string} */
 function required(name) {
   const value = process.env[name];
-  if (!value) throw new Error(`${name} is not set: the job gvfx-backup sets it from the secret store or from Nomad; look at the job's templates and at contracts/secrets.ts`);
+  if (!value) throw new Error(`${name} is not set: the backup's job sets it from the secret store or from Nomad; look at the job's templates and at contracts/secrets.ts`);
   return value;
+}
+
+function nomadAccess() {
+  const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
+  return { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") };
+}
+
+function objectstoreKey() {
+  return { keyId: required("BACKUP_STORE_KEY_ID"), secret: required("BACKUP_STORE_SECRET") };
+}
+
+/** Returns only if it cannot start. @param {string} file @param {(message: string) => void} log */
+async function mirror(file, log) {
+  try {
+    /** @type {import("./mirror-settings.mjs").MirrorSettings} */
+    const settings = JSON.parse(readFileSync(file, "utf8"));
+    log(`${settings.environment}, program ${VERSION}`);
+    const objects = new Mirror(settings, objectstoreKey(), log);
+    const mirrorProblem = () => objects.problem && clean(objects.problem);
+    const supervisor = new Supervisor(settings, { nomad: nomadAccess(), alertSecrets: process.env }, { now: Date.now, log, mirrorProblem });
+    await Promise.all([objects.run(), supervisor.run()]);
+  } catch (error) {
+    console.error(clean(`mirror: ${describe(error)}`));
+  }
+  return 1;
 }
 
 async function main() {
   const [step, file = "/local/settings.json"] = process.argv.slice(2);
+  const log = (/** @type {string} */ message) => console.log(`${step}: ${clean(message)}`);
+  if (step === "mirror") return mirror(file, log);
   if (step !== "collect" && step !== "report") {
-    console.error("backup: say which step: collect or report");
+    console.error("backup: say which step: collect, report or mirror");
     return 2;
   }
   const run = new Run(join(required("NOMAD_ALLOC_DIR"), "data"));
-  const log = (/** @type {string} */ message) => console.log(`${step}: ${clean(message)}`);
-  const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
   try {
     /** @type {import("./run.mjs").Settings} */
     const settings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
-    const nomad = { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") };
+    const nomad = nomadAccess();
     if (step === "report") {
       await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
       return 0;
@@ -58,7 +87,7 @@ async function main() {
       {
         nomad,
         run: required("NOMAD_ALLOC_ID"),
-        objectstore: { keyId: required("BACKUP_STORE_KEY_ID"), secret: required("BACKUP_STORE_SECRET") },
+        objectstore: objectstoreKey(),
         consul: { address: required("CONSUL_HTTP_ADDR"), token: process.env.CONSUL_SNAPSHOT_TOKEN },
         vault: { token: process.env.VAULT_TOKEN },
       },

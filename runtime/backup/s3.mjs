@@ -1,4 +1,4 @@
-/** The part of S3 that the backup uses: it lists a bucket's versions, and reads one of them as a stream. */
+/** The part of S3 that the backup uses: it lists a bucket's versions, reads one of them as a stream, and writes the mirror's marker. */
 import * as http from "node:http";
 import * as https from "node:https";
 import { AwsV4Signer } from "aws4fetch";
@@ -59,32 +59,59 @@ export function parsePage(xml) {
 const encodedKey = (path) => path.split("/").map((part) => encodeURIComponent(part).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`)).join("/");
 
 export class S3 {
-  /** @param {S3Access} access */
-  constructor({ endpoint, keyId, secret }) {
+  /** Requests in progress. @type {Set<(reason: Error) => void>} */
+  #cancels = new Set();
+
+  /** @param {S3Access} access @param {AbortSignal} [signal] ends every request, and closes the connections */
+  constructor({ endpoint, keyId, secret }, signal) {
     this.endpoint = endpoint.replace(/\/$/, "");
     this.keyId = keyId;
     this.secret = secret;
+    this.signal = signal;
+    this.transport = endpoint.startsWith("https:") ? https : http;
+    this.agent = new this.transport.Agent({ keepAlive: true });
+    signal?.addEventListener("abort", () => {
+      for (const cancel of this.#cancels) cancel(signal.reason);
+      this.agent.destroy();
+    });
   }
 
   /**
    * @param {string} pathAndQuery
    * @returns {Promise<import("node:http").IncomingMessage>} an answer with status 200, its body not read yet
    */
-  async get(pathAndQuery) {
-    const signer = new AwsV4Signer({ url: `${this.endpoint}${pathAndQuery}`, method: "GET", accessKeyId: this.keyId, secretAccessKey: this.secret, service: "s3", region: "us-east-1" });
+  get(pathAndQuery) {
+    return this.#request("GET", pathAndQuery);
+  }
+
+  /** @param {string} bucket @param {string} key @param {string} body */
+  async put(bucket, key, body) {
+    await text(await this.#request("PUT", `/${bucket}/${encodedKey(key)}`, body));
+  }
+
+  /** @param {string} method @param {string} pathAndQuery @param {string} [body] @returns {Promise<import("node:http").IncomingMessage>} */
+  async #request(method, pathAndQuery, body) {
+    const signer = new AwsV4Signer({ url: `${this.endpoint}${pathAndQuery}`, method, accessKeyId: this.keyId, secretAccessKey: this.secret, service: "s3", region: "us-east-1" });
     const { url, headers } = await signer.sign();
-    const { request } = url.protocol === "https:" ? https : http;
+    if (body !== undefined) headers.set("content-length", String(Buffer.byteLength(body)));
+    this.signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const sent = request(url, { headers: Object.fromEntries(headers), timeout: SILENCE_MS }, (answer) => {
+      const sent = this.transport.request(url, { method, headers: Object.fromEntries(headers), agent: this.agent, timeout: SILENCE_MS }, (answer) => {
         if (answer.statusCode === 200) return resolve(answer);
         text(answer).then(
-          (body) => reject(Object.assign(new Error(`MinIO at ${this.endpoint} answered ${answer.statusCode}${element(body, "Code") ? ` (${element(body, "Code")}: ${element(body, "Message") ?? ""})` : ""}`), { status: answer.statusCode })),
+          (xml) => reject(Object.assign(new Error(`MinIO at ${this.endpoint} answered ${answer.statusCode}${element(xml, "Code") ? ` (${element(xml, "Code")}: ${element(xml, "Message") ?? ""})` : ""}`), { status: answer.statusCode })),
           reject,
         );
       });
-      sent.once("timeout", () => sent.destroy(new Error(`MinIO at ${this.endpoint} was silent for ${SILENCE_MS / 1000} s`)));
-      sent.once("error", reject);
-      sent.end();
+      const cancel = (/** @type {Error} */ reason) => {
+        reject(reason);
+        sent.destroy(reason);
+      };
+      this.#cancels.add(cancel);
+      sent.once("close", () => this.#cancels.delete(cancel));
+      sent.once("timeout", () => cancel(new Error(`MinIO at ${this.endpoint} was silent for ${SILENCE_MS / 1000} s`)));
+      sent.on("error", reject);
+      sent.end(body);
     });
   }
 
@@ -117,7 +144,7 @@ export class S3 {
     } while (from);
   }
 
-  /** @param {string} bucket @param {Version} version */
+  /** @param {string} bucket @param { { key: string, versionId: string }} version */
   object(bucket, { key, versionId }) {
     return this.get(`/${bucket}/${encodedKey(key)}?versionId=${encodeURIComponent(versionId)}`);
   }
