@@ -18,6 +18,9 @@ walk(
   "",
 );
 
+/** The name of an option's value is help text; whether it takes one is the interface. */
+const withoutPlaceholder = (flags: string): string => flags.replace(/<[\w|]+>/, "<>");
+
 test.each(Object.entries(released))("gvfx %s", (path, before) => {
-  expect(offered.get(path)).toEqual(expect.arrayContaining(before));
+  expect(offered.get(path)?.map(withoutPlaceholder)).toEqual(expect.arrayContaining(before.map(withoutPlaceholder)));
 });

@@ -2,7 +2,7 @@
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/variant";
 import type { DataJobs } from "../../../scripts/data/restore/jobs";
-import { chooseSource, inspectJobs } from "../../../scripts/data/restore/inspection";
+import { inspectJobs } from "../../../scripts/data/restore/inspection";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import type { JobFacts } from "../../../scripts/data/restore/types";
 import { facts, node, POINT } from "./facts";
@@ -66,8 +66,7 @@ test("the lab without its data node is restored from the backups on the node tha
   const env = variantOfLab("lab-without-server-1");
   expect([env.name, env.dataPlane.node, env.dataPlane.initializeEmptyVolumes]).toEqual(["lab", "server-2", false]);
   const nodes = [{ name: "server-1", silent: "connection refused" }, node("server-2")];
-  const from = chooseSource(env, nodes, "local");
-  expect(from).toEqual({ kind: "local", node: "server-2" });
+  const from = { kind: "local", node: "server-2" } as const;
   const planned = planRestore(facts({ environment: env.name, dataNode: env.dataPlane.node, nodes }), {
     mode: "in-place",
     point: POINT,

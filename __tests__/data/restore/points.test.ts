@@ -1,58 +1,126 @@
-import { choosePoint, parseMoment, restorePoints } from "../../../scripts/data/restore/points";
+import { choosePoint, type PointSelector } from "../../../scripts/data/restore/points";
+import { recoverableRanges, type Catalog } from "../../../scripts/data/restore/ranges";
+import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/problem";
+import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
 
-const id = (digit: string): string => digit.repeat(64);
-const printed = JSON.stringify([
-  { id: id("a"), time: "2026-11-26T02:00:00.5Z", hostname: "gvfx", tags: ["gvfx"], paths: [] },
-  { id: id("b"), time: "2026-11-26T03:00:00+01:00", hostname: "gvfx", tags: ["gvfx"] },
-  { id: id("c"), time: "2026-11-26T02:45:00Z", hostname: "gvfx", tags: ["gvfx"] },
-  { id: id("d"), time: "2026-11-26T02:50:00Z", hostname: "somebody", tags: ["gvfx"] },
-  { id: id("e"), time: "2026-11-26T02:55:00Z", hostname: "gvfx", tags: null },
-]);
-const points = restorePoints(printed, "gvfx");
-const LIST = "gvfx data backups";
+/** A backup of an earlier release, a stream from 100 to 150, a gap, and a second stream from 200 to its mark at 275. */
+const CATALOG = listing(
+  [
+    snapshot("e", 10),
+    base("a", "s1", 100),
+    streamSnapshot("1", "s1", "a", 120),
+    streamSnapshot("2", "s1", "a", 150),
+    base("b", "s2", 200),
+    streamSnapshot("3", "s2", "b", 262),
+    base("c", "s2", 260),
+    streamSnapshot("4", "s2", "c", 270),
+  ],
+  live("s2", "c", 275),
+);
+const choose = (selector: PointSelector, catalog: Catalog = CATALOG): RestorePoint =>
+  choosePoint(catalog, selector, "gvfx data backups", "gvfx");
 
-test("restore points are the platform's own, newest first; times of another zone count as they are", () => {
-  expect(points.map(({ id: [digit] }) => digit)).toEqual(["c", "a", "b"]);
-  expect(restorePoints("null", "gvfx")).toEqual([]);
-  expect(() => restorePoints("Fatal: no", "gvfx")).toThrow(problem("no-snapshot-list"));
-  expect(() => restorePoints('[{"id":"xyz","time":"","hostname":""}]', "gvfx")).toThrow(problem("no-snapshot-list"));
+/** "c+live@275": the base backup, the source of WAL, and the minute. */
+function describePoint({ id: [digit], replay }: RestorePoint): string {
+  if (!replay) return digit;
+  return `${digit}+${replay.source.kind === "live" ? "live" : replay.source.id[0]}@${(+replay.to - +minute(0)) / 60_000}`;
+}
+
+test("the default is the live mark", () => {
+  expect(choose({})).toEqual({
+    id: id("c"),
+    time: minute(261),
+    replay: {
+      stream: "s2",
+      base: "c",
+      source: { kind: "live", node: "server-2" },
+      until: minute(275),
+      to: minute(275),
+      bytes: 16_384,
+      cluster: id("4"),
+    },
+  });
 });
 
-test("the newest by default, the newest before a moment, or one by its id", () => {
-  expect(choosePoint(points, {}, LIST, "gvfx")).toBe(points[0]);
-  expect(choosePoint(points, { at: new Date("2026-11-26T02:44:59Z") }, LIST, "gvfx")).toBe(points[1]);
-  expect(choosePoint(points, { at: new Date("2026-11-26T02:45:00Z") }, LIST, "gvfx")).toBe(points[0]);
-  expect(choosePoint(points, { snapshot: "aaaa" }, LIST, "gvfx")).toBe(points[1]);
+test.each<[PointSelector, string]>([
+  [{ to: minute(100) }, "a+1@100"],
+  [{ to: minute(121) }, "a+2@121"],
+  [{ to: minute(150) }, "a+2@150"],
+  [{ to: minute(259) }, "b+3@259"],
+  [{ to: minute(265) }, "c+4@265"],
+  [{ to: minute(271) }, "c+live@271"],
+  [{ at: minute(50) }, "e"],
+  [{ at: minute(10) }, "e"],
+  [{ at: minute(110) }, "a+1@110"],
+  [{ at: minute(180) }, "a+2@150"],
+  [{ at: minute(999) }, "c+live@275"],
+  [{ snapshot: "eeee" }, "e"],
+  [{ snapshot: "cccc" }, "c"],
+  [{ snapshot: "2222" }, "a+2@150"],
+  [{ snapshot: "bbbb", to: minute(261) }, "b+3@261"],
+])("%j is %s", (selector, expected) => {
+  expect(describePoint(choose(selector))).toBe(expected);
 });
 
-test("what is not there is said with what is", () => {
-  expect(() => choosePoint(points, { at: new Date("2026-11-26T01:00:00Z") }, LIST, "gvfx")).toThrow(
-    problem("no-backup-so-old", { oldest: points[2], newest: points[0] }),
+test.each<[string, Catalog, string]>([
+  [
+    "a mark from while its base backup was being stored",
+    listing([base("a", "s1", 0)], live("s1", "a", 0.5)),
+    "a+live@0.5",
+  ],
+  [
+    "a base backup that is newer than a stalled mark",
+    listing([base("a", "s1", 0), snapshot("b", 30)], live("s1", "a", 9)),
+    "b",
+  ],
+  [
+    "a base backup whose WAL has not reached S3",
+    listing([base("a", "s1", 0), streamSnapshot("1", "s1", "a", 9), base("b", "s1", 20)]),
+    "b",
+  ],
+  [
+    "the new base backup, before the folder is trimmed",
+    listing([base("a", "s1", 0), base("b", "s1", 20)], live("s1", "a", 22)),
+    "b+live@22",
+  ],
+  [
+    "the old stream, while the new one has no base backup",
+    listing([base("a", "s1", 0)], live("s1", "a", 9), live("s2", "b", 20)),
+    "a+live@9",
+  ],
+])("the newest: %s", (_, catalog, expected) => {
+  expect(describePoint(choose({}, catalog))).toBe(expected);
+});
+
+test("where two histories overlap, the later one is meant, and --snapshot reaches the other", () => {
+  const catalog = listing([base("a", "s1", 0), base("b", "s2", 40)], live("s1", "a", 50), live("s2", "b", 70));
+  expect(describePoint(choose({ to: minute(45) }, catalog))).toBe("b+live@45");
+  expect(describePoint(choose({ to: minute(45), snapshot: "aaaa" }, catalog))).toBe("a+live@45");
+});
+
+test.each<PointSelector>([
+  { to: minute(5) },
+  { to: minute(50) },
+  { to: new Date(+minute(100) - 1) },
+  { to: new Date(+minute(150) + 1) },
+  { to: new Date(+minute(275) + 1) },
+  { to: minute(110), snapshot: "bbbb" },
+  { to: minute(110), snapshot: "eeee" },
+])("%j is refused with the ranges, never rounded", (selector) => {
+  expect(() => choose(selector)).toThrow(
+    problem("time-not-recoverable", { to: selector.to, ranges: recoverableRanges(CATALOG) }),
   );
-  expect(() => choosePoint(points, { snapshot: "ffff" }, LIST, "gvfx")).toThrow(
-    problem("no-such-backup", { snapshot: "ffff", oldest: points[2], newest: points[0] }),
-  );
-  expect(() =>
-    choosePoint(
-      [
-        { id: "aa11".repeat(16), time: new Date() },
-        { id: "aa12".repeat(16), time: new Date() },
-      ],
-      { snapshot: "aa1" },
-      LIST,
-      "gvfx",
-    ),
-  ).toThrow(problem("ambiguous-backup", { found: ["aa11aa11", "aa12aa12"] }));
-  expect(() => choosePoint([], {}, LIST, "gvfx")).toThrow(problem("no-backups", { namespace: "gvfx" }));
+  expect(() => choose(selector)).toThrow(/2026-11-26T01:40:00Z to 2026-11-26T02:30:00Z\nFix: /);
 });
 
-test("a moment is ISO 8601 or an age; nonsense and the future are refused", () => {
-  const now = new Date("2026-11-26T12:00:00Z");
-  expect(parseMoment("2026-11-26T03:00Z", now)).toEqual(new Date("2026-11-26T03:00:00Z"));
-  expect(parseMoment("2026-11-26 03:00:00+01:00", now)).toEqual(new Date("2026-11-26T02:00:00Z"));
-  expect(parseMoment("1d2h30m ago", now)).toEqual(new Date("2026-11-25T09:30:00Z"));
-  for (const bad of ["", "yesterday", "2026-13-45T03:00Z", "5", "ago"])
-    expect(() => parseMoment(bad, now)).toThrow(problem("no-time", { text: bad }));
-  expect(() => parseMoment("2027-01-01T00:00Z", now)).toThrow(problem("future-time"));
+test("a backup that is not there is refused with those that are", () => {
+  const extent = { oldest: CATALOG.bases[3], newest: CATALOG.bases[0] };
+  expect(() => choose({ at: minute(9) })).toThrow(problem("no-backup-so-old", extent));
+  expect(() => choose({ snapshot: "ffff" })).toThrow(problem("no-such-backup", { snapshot: "ffff", ...extent }));
+  const alike = listing(["aa11", "aa12"].map((digits) => ({ ...snapshot("a", 0), id: digits.repeat(16) })));
+  expect(() => choose({ snapshot: "aa1" }, alike)).toThrow(
+    problem("ambiguous-backup", { found: ["aa11aa11", "aa12aa12"] }),
+  );
+  expect(() => choose({}, listing([]))).toThrow(problem("no-backups", { namespace: "gvfx" }));
 });

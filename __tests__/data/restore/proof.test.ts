@@ -9,7 +9,7 @@ import {
   type FoundFiles,
 } from "../../../scripts/data/restore/files";
 import { danglingReferences, parseFingerprint, type ObjectReference } from "../../../scripts/data/restore/fingerprint";
-import { parseManifests } from "../../../scripts/data/restore/inspection";
+import { parseManifests } from "../../../scripts/data/restore/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
 import { envFile, script } from "../../../scripts/data/restore/shell";
 import { problem } from "../../command/problem";

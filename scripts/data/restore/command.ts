@@ -1,6 +1,7 @@
 /** `gvfx data backups`, `gvfx data restore`, `gvfx data fingerprint`: what there is to restore, the restore with its proof, and the counts and hashes to compare it with. */
 import { join } from "node:path";
 import { Command, Option } from "commander";
+import { ProblemError } from "../../../contracts/problem";
 import { formatError } from "../../../environments/errors";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
@@ -10,6 +11,7 @@ import type { Connection } from "../../systems/connection";
 import { discardAction, startAction, undoAction } from "./after-actions";
 import { fingerprintAction } from "./fingerprint-action";
 import { listAction } from "./list-action";
+import { splitDestination } from "./moment";
 import { restoreAccess, type RestoreAccess } from "./restore-access";
 import { restoreAction, type RestoreOptions } from "./restore-action";
 
@@ -56,9 +58,9 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
 
   return [
     new Command("backups")
-      .description("list the restore points: age, what they hold, and up to which moment")
-      .option("--from <place>", "local (the node that has the repository), the name of a node, or s3", "local")
-      .option("--all", "every restore point (default: the newest ones)", false)
+      .description("show the recoverable ranges, the current lag, and the base backups")
+      .option("--from <place>", "local (the node with the newest backups), the name of a node, or s3", "local")
+      .option("--all", "every base backup (default: the newest ones)", false)
       .option("--json", "print it as JSON", false)
       .addHelpText(
         "after",
@@ -71,11 +73,19 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       )
       .option(
         "--at <time>",
-        'the newest restore point that is not younger: "2026-11-26T03:00Z", "2026-11-26 03:00", or an age such as "2h" (default: the newest)',
+        'the newest recovery point that is not after this time: "2026-11-26T03:00Z", "2026-11-26 03:00", or an age such as "2h" (default: the newest)',
       )
-      .addOption(new Option("--snapshot <id>", "this restore point").conflicts("at"))
-      .option("--to <node>", "the app node (default: the data node; a rehearsal: where the backups are)")
-      .option("--from <place>", "local (the node that has the repository), the name of a node, or s3", "local")
+      .addOption(
+        new Option("--snapshot <id>", "this snapshot; with --to <time>, the base backup to replay from").conflicts(
+          "at",
+        ),
+      )
+      .option(
+        "--to <time|node>",
+        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), or the app node (default: the data node; a rehearsal: where the backups are); may be given once for each',
+        (value: string, earlier: readonly string[] = []) => [...earlier, value],
+      )
+      .option("--from <place>", "local (the node with the newest backups), the name of a node, or s3", "local")
       .addOption(
         new Option("--beside", "into a folder beside the volumes, and leave it there (default)").conflicts([
           "inPlace",
@@ -126,10 +136,11 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",
-        `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 when it is proven, 1 when it is not or was refused, 2 when it broke off or could not be asked, 130 when interrupted.`,
+        `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 when it is proven, 1 when it is not or the plan was refused, 2 when there is no such recovery point, it broke off or could not be asked, 130 when interrupted.`,
       )
       .action(
-        act((given, options: RestoreOptions) => {
+        act((given, flags: RestoreFlags) => {
+          const options = parseRestoreFlags(flags, given.env);
           const context = { ...given, yes: options.yes || options.confirm === given.env.name };
           if (options.undo) return undoAction(context, options);
           if (options.start) return startAction(context);
@@ -147,6 +158,24 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       )
       .action(act(fingerprintAction)),
   ];
+}
+
+type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: readonly string[] };
+
+/** Commander cannot refuse these combinations: `--to <node>` goes with all of them. */
+function parseRestoreFlags(flags: RestoreFlags, { nodes }: Environment): RestoreOptions {
+  const names = nodes.map(({ name }) => name);
+  const options = { ...flags, ...splitDestination(flags.to ?? [], names) };
+  const { at, rehearse, undo, start, discardOld, toTime } = options;
+  const others = { "--at": at, "--rehearse": rehearse, "--undo": undo, "--start": start, "--discard-old": discardOld };
+  const [other] = Object.entries(others).find(([, given]) => given !== undefined) ?? [];
+  if (toTime !== undefined && other !== undefined)
+    throw new ProblemError(
+      "conflicting-time",
+      { other },
+      `--to <time> cannot be used with ${other}. Nothing was changed.\nFix: leave out one of them`,
+    );
+  return options;
 }
 
 const RESTORE_HELP = `

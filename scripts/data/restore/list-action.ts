@@ -1,47 +1,54 @@
-/** Lists restore points. */
+/** `gvfx data backups`: the recoverable ranges, the lag, and the base backups. */
+import { formatColumns, formatElapsed, pluralize } from "../../command/format";
 import type { ActionContext } from "./command";
-import { chooseSource, listPoints, inspectNodes, readManifests, resticNode } from "./inspection";
-import { formatPoints } from "./text";
+import { newestPoint } from "./points";
+import { findBackups, readManifests } from "./points-source";
+import { formatRange, recoverableRanges } from "./ranges";
+import { age, formatPoints } from "./text";
+import { recoveryTime } from "./types";
 
-/** As many manifests as are read in a few seconds. */
+/** One screen. */
 const SHOWN = 12;
 
 export async function listAction(
-  { env, access, signal, progress, now, json, write, gvfx }: ActionContext,
+  context: ActionContext,
   { from, all }: { readonly from: string; readonly all: boolean },
 ): Promise<number> {
-  const looking = progress.step("ask the nodes");
-  const nodes = await inspectNodes(env, access, signal);
-  const source = chooseSource(env, nodes, from);
-  const on = resticNode(source, env.dataPlane.node);
-  const points = await listPoints(env, access, source, on, signal);
-  looking.done(`${points.length} restore points ${source.kind === "s3" ? "in S3" : `on ${source.node}`}`);
-  const shown = all ? points : points.slice(0, SHOWN);
-  const reading = progress.step("read what they hold", shown.length);
-  const manifests = await readManifests(access, source, on, shown, signal);
-  reading.done();
+  const { env, progress, now, json, write, gvfx } = context;
+  const listing = progress.step("list the backups");
+  const backups = await findBackups(context, from);
+  const { source, bases } = backups;
+  const shown = all ? bases : bases.slice(0, SHOWN);
+  const manifests = await readManifests(context, backups, shown);
+  listing.done(`${pluralize(bases.length, "base backup")} ${source.kind === "s3" ? "in S3" : `on ${source.node}`}`);
+  const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
+  const ranges = recoverableRanges(backups);
+  const newest = newestPoint(backups);
+  const recoveryPoint = newest ? recoveryTime(newest) : null;
+  const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;
   if (json)
     write(
       JSON.stringify(
-        {
-          environment: env.name,
-          source,
-          total: points.length,
-          points: shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null })),
-        },
+        { environment: env.name, source, total: bases.length, recoveryPoint, lagSeconds, ranges, points },
         null,
         2,
       ),
     );
-  else
+  else {
+    const listed = points.map(({ manifest, ...point }) => ({ point, manifest }));
+    const summary = formatColumns([
+      ...ranges.map((range) => ["recoverable", formatRange(range)]),
+      ...(ranges.length === 0 ? [["recoverable", "no range: each backup below restores one moment only"]] : []),
+      ["lag", `${formatLag(lagSeconds ?? 0)}: the newest recovery point is ${recoveryPoint?.toISOString()}`],
+    ]);
     write(
-      formatPoints(
-        shown.map((point) => ({ point, manifest: manifests.get(point.id) ?? null })),
-        points.length,
-        now(),
-        `${gvfx} data backups`,
-        env.nomad.namespace,
-      ),
+      [
+        ...(newest ? [...summary, ""] : []),
+        formatPoints(listed, bases.length, now(), `${gvfx} data backups`, env.nomad.namespace),
+      ].join("\n"),
     );
-  return points.length > 0 ? 0 : 1;
+  }
+  return bases.length > 0 ? 0 : 1;
 }
+
+const formatLag = (seconds: number): string => (seconds < 3_600 ? formatElapsed : age)(seconds * 1_000);

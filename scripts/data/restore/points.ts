@@ -1,122 +1,126 @@
-/** Restore points: which backups a repository has, and which of them was asked for. */
-import { z } from "zod";
-import { SNAPSHOT_TAG } from "../../../contracts/backup";
+/** Chooses the recovery point that was asked for. Pure. */
 import { ProblemError } from "../../../contracts/problem";
-import { shortId, type RestorePoint } from "./types";
-
-const listSchema = z
-  .array(
-    z.object({
-      id: z.string().regex(/^[0-9a-f]{64}$/),
-      time: z.string(),
-      hostname: z.string(),
-      tags: z.array(z.string()).nullish(),
-    }),
-  )
-  .nullable();
-
-/**
- * Restore points of what `restic snapshots --json` printed, newest first.
- * @param namespace whose they are: the backup job gives it as restic's host
- * @throws Error when it is no such list
- */
-export function restorePoints(printed: string, namespace: string): RestorePoint[] {
-  let list: z.infer<typeof listSchema>;
-  try {
-    list = listSchema.parse(JSON.parse(printed));
-  } catch (error) {
-    throw new ProblemError(
-      "no-snapshot-list",
-      {},
-      `restic printed no list of snapshots, so nothing is known of the backups: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
-    );
-  }
-  return (list ?? [])
-    .filter(({ hostname, tags }) => hostname === namespace && tags?.includes(SNAPSHOT_TAG))
-    .map(({ id, time }) => ({ id, time: new Date(time) }))
-    .sort((a, b) => b.time.getTime() - a.time.getTime());
-}
+import { formatRange, listSpans, recoverableRanges, type BaseBackup, type Catalog, type Span } from "./ranges";
+import { recoveryTime, shortId, type RestorePoint } from "./types";
 
 export interface PointSelector {
-  /** The newest that is not younger than this moment. */
+  /** The newest recovery point that is not after this time. */
   readonly at?: Date;
-  /** Its id, or the beginning of it (four digits at least). */
+  /** Exactly this time. */
+  readonly to?: Date;
+  /** Id of a base backup or a stream snapshot, or the beginning of it. */
   readonly snapshot?: string;
 }
 
+const alone = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
+const replayed = ({ base, state }: Span, to: Date): RestorePoint => ({ ...alone(base), replay: { ...state, to } });
+
 /**
- * The restore point that is meant; the newest by default.
- * @param points newest first
- * @param list command that shows them, for sentences
- * @param namespace of the backup's job, for sentences
- * @throws Error that says which there are
+ * Of the spans that hold a time: the newest history, then the least WAL to replay, then a snapshot before the live
+ * folder, which a backup run may trim, then the least to fetch.
+ */
+function findSpan(spans: readonly Span[], time: Date): Span | undefined {
+  const isLive = ({ state }: Span): number => Number(state.source.kind === "live");
+  return spans
+    .filter(({ from, until }) => from <= time && time <= until)
+    .sort(
+      (a, b) =>
+        Number(b.stream > a.stream) - Number(b.stream < a.stream) ||
+        +b.from - +a.from ||
+        isLive(a) - isLive(b) ||
+        +a.until - +b.until,
+    )[0];
+}
+
+/** @param at the latest time that counts. @default any */
+export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefined {
+  const spans = listSpans(catalog);
+  const limit = at?.getTime() ?? Infinity;
+  const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
+  // A snapshot's time is when it was stored, which is later than what it holds.
+  const single = catalog.bases.find(({ time, link }) => +time <= limit && +(link?.from ?? time) > reach);
+  if (single) return alone(single);
+  const span = findSpan(spans, new Date(reach));
+  return span && replayed(span, new Date(reach));
+}
+
+/**
+ * The recovery point that is meant; the newest by default.
+ * @param list command that shows them, for messages
+ * @param namespace of the backup's job, for messages
+ * @throws ProblemError that says what can be restored
  */
 export function choosePoint(
-  points: readonly RestorePoint[],
-  { at, snapshot }: PointSelector,
+  catalog: Catalog,
+  { at, to, snapshot }: PointSelector,
   list: string,
   namespace: string,
 ): RestorePoint {
-  if (points.length === 0)
+  const { bases } = catalog;
+  if (bases.length === 0)
     throw new ProblemError(
       "no-backups",
       { namespace },
       `the repository has no backup of this platform, so there is nothing to restore; ` +
         `look at the job: nomad job status -namespace ${namespace} gvfx-backup; an older repository may be at another place: --from`,
     );
-  const [newest, oldest] = [points[0], points.at(-1)!];
-  const range = `the backups go from ${oldest.time.toISOString()} (${shortId(oldest)}) to ${newest.time.toISOString()} (${shortId(newest)}); see all: ${list} --all`;
-  if (snapshot !== undefined) {
-    const found = points.filter(({ id }) => id.startsWith(snapshot));
-    if (found.length === 1) return found[0];
-    if (found.length === 0)
-      throw new ProblemError(
-        "no-such-backup",
-        { snapshot, oldest, newest },
-        `there is no backup ${snapshot}; ${range}`,
-      );
-    const ids = found.map(shortId);
+  const [newest, oldest] = [bases[0], bases.at(-1)!];
+  const extent = `the backups go from ${oldest.time.toISOString()} (${shortId(oldest)}) to ${newest.time.toISOString()} (${shortId(newest)}); see all: ${list} --all`;
+  const spans = listSpans(catalog);
+  if (snapshot === undefined) {
+    if (to) return replayTo(to, spans, catalog, list);
+    const point = newestPoint(catalog, at);
+    if (point) return point;
+    throw new ProblemError(
+      "no-backup-so-old",
+      { oldest, newest },
+      `no backup is as old as ${at?.toISOString()}; ${extent}`,
+    );
+  }
+  const stored = ({ state: { source } }: Span): string[] => (source.kind === "snapshot" ? [source.id] : []);
+  const found = [...new Set([...bases.map(({ id }) => id), ...spans.flatMap(stored)])].filter((id) =>
+    id.startsWith(snapshot),
+  );
+  if (found.length === 0)
+    throw new ProblemError("no-such-backup", { snapshot, oldest, newest }, `there is no backup ${snapshot}; ${extent}`);
+  if (found.length > 1) {
+    const ids = found.map((id) => shortId({ id }));
     throw new ProblemError(
       "ambiguous-backup",
       { found: ids },
       `${snapshot} is the beginning of ${ids.length} backups (${ids.join(", ")}); give more of the digits`,
     );
   }
-  if (at === undefined) return newest;
-  const before = points.find(({ time }) => time.getTime() <= at.getTime());
-  if (!before)
-    throw new ProblemError(
-      "no-backup-so-old",
-      { oldest, newest },
-      `no backup is as old as ${at.toISOString()}; ${range}`,
-    );
-  return before;
+  const base = bases.find(({ id }) => id === found[0]);
+  if (base && !to) return alone(base);
+  const own = spans.filter((span) => span.base === base || stored(span).includes(found[0]));
+  return replayTo(to ?? own[0].until, own, catalog, list, snapshot);
 }
 
-/**
- * Reads a moment: ISO 8601 ("2026-11-26T03:00Z", "2026-11-26 03:00" in this machine's time zone) or an age ("2h ago" is "2h").
- * @throws Error when it is neither
- */
-export function parseMoment(text: string, now: Date): Date {
-  const age = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?$/.exec(text.replace(/\s*ago$/, ""));
-  if (text !== "" && age && age.slice(1).some((part) => part !== undefined)) {
-    const [days, hours, minutes] = age.slice(1).map((part) => Number(part ?? 0));
-    return new Date(now.getTime() - ((days * 24 + hours) * 60 + minutes) * 60_000);
-  }
-  const moment = /^\d{4}-\d{2}-\d{2}([T ]\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:?\d{2})?)?$/.test(text)
-    ? new Date(text.replace(" ", "T"))
-    : undefined;
-  if (moment === undefined || Number.isNaN(moment.getTime()))
-    throw new ProblemError(
-      "no-time",
-      { text },
-      `"${text}" is no time: write "2026-11-26T03:00Z", "2026-11-26 03:00" (this machine's time zone), or an age such as "2h"`,
-    );
-  if (moment.getTime() > now.getTime())
-    throw new ProblemError(
-      "future-time",
-      { moment },
-      `${moment.toISOString()} is in the future: nothing was backed up then; write a time that has passed`,
-    );
-  return moment;
+function replayTo(to: Date, spans: readonly Span[], catalog: Catalog, list: string, snapshot?: string): RestorePoint {
+  const span = findSpan(spans, to);
+  if (span) return replayed(span, to);
+  const ranges = recoverableRanges(catalog);
+  const time = to.toISOString();
+  const before = newestPoint(catalog, to);
+  const [why, fix] = findSpan(listSpans(catalog), to)
+    ? [`cannot be reached from snapshot ${snapshot}`, "leave out --snapshot"]
+    : [
+        ranges.some(({ until }) => until < to) && ranges.some(({ from }) => from > to)
+          ? "is in a gap between the recoverable ranges"
+          : "is outside the recoverable range",
+        before
+          ? `${ranges.length > 0 ? "give a time in a range, or " : ""}use --at ${time} for the newest recovery point before it, ${recoveryTime(before).toISOString()}`
+          : `nothing that old is kept here; choose from: ${list} --all`,
+      ];
+  throw new ProblemError(
+    "time-not-recoverable",
+    { to, ranges },
+    [
+      `${time} ${why}. Nothing was changed.`,
+      ...ranges.map((range) => `  recoverable: ${formatRange(range)}`),
+      ...(ranges.length === 0 ? ["  There is no range here: each backup restores one moment only."] : []),
+      `Fix: ${fix}`,
+    ].join("\n"),
+  );
 }

@@ -1,6 +1,6 @@
-/** restic on a node, in the platform's own image: lists restore points, and gives out what one holds. */
+/** restic on a node, in the platform's own image: how a repository is opened. */
 import { quoted } from "../../../contracts/shell";
-import { BACKUP_MOUNT, BACKUP_PATHS, LOCAL_REPOSITORY, SNAPSHOT_TAG } from "../../../contracts/backup";
+import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
 import { CONTAINER_LABEL, envFile, RUN_LABEL, script, type SecretFiles } from "./shell";
@@ -28,7 +28,7 @@ export interface Repository {
 /** A backup that prunes has the repository to itself for a moment; after this it is read without a lock. */
 const LOCK_SECONDS = 60;
 
-function secretsOf({ key, place }: Repository): SecretFiles {
+export function secretsOf({ key, place }: Repository): SecretFiles {
   return {
     key,
     ...(place.kind === "s3"
@@ -37,51 +37,41 @@ function secretsOf({ key, place }: Repository): SecretFiles {
   };
 }
 
+/** A `docker run` of restic's image with the repository open, to which the program's arguments are appended. */
+export function resticContainer({ image, place }: Repository, entrypoint: string, mount = ""): string {
+  const at =
+    place.kind === "local"
+      ? `--network none --volume ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
+      : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoted(place.region)} --env RESTIC_REPOSITORY=${quoted(place.repository)}`;
+  return `docker run --rm --log-driver none ${RUN_LABEL} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
+}
+
+/** The last arms of a `case` over restic's error in $problem. */
+export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was made with another one; take the key of that time: the history of ops/backup has it (docs/secrets.md)" ;;
+    *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;`;
+
 /**
  * Defines restic(), and $lock: empty, or what makes it read without a lock, where none can be had (a disk that is
  * read-only by now, a prune that was killed). What is read then may be pruned meanwhile, which restic notices.
  * @param mount further arguments of docker run
  */
-function restic({ image, place }: Repository, mount = ""): string {
-  const at =
-    place.kind === "local"
-      ? `--network none --volume ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
-      : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoted(place.region)} --env RESTIC_REPOSITORY=${quoted(place.repository)}`;
+export function restic(repository: Repository, mount = ""): string {
+  const image = quoted(repository.image);
   return `restic() {
-  docker run --rm --log-driver none ${RUN_LABEL} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint restic ${quoted(image)} --no-cache "$@"
+  ${resticContainer(repository, "restic", mount)} --no-cache "$@"
 }
-docker image inspect ${quoted(image)} >/dev/null 2>&1 || docker pull --quiet ${quoted(image)} >/dev/null
+docker image inspect ${image} >/dev/null 2>&1 || docker pull --quiet ${image} >/dev/null
 lock=
 waited=0
 until problem=$(restic cat config 2>&1 >/dev/null); do
   case $problem in
     *"already locked"*) [ "$waited" -lt ${LOCK_SECONDS} ] || { lock=--no-lock; break; } ;;
     *"read-only file system"* | *"ermission denied"*) lock=--no-lock; break ;;
-    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was made with another one; take the key of that time: the history of ops/backup has it (docs/secrets.md)" ;;
-    *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;
+${UNREADABLE}
   esac
   sleep 5
   waited=$((waited + 5))
 done`;
-}
-
-/** Prints what \`restic snapshots --json\` prints. */
-export function listScript(repository: Repository): string {
-  return script(
-    `${restic(repository)}\nrestic --no-lock snapshots --json --tag ${SNAPSHOT_TAG}`,
-    secretsOf(repository),
-  );
-}
-
-/** Prints, for each point, a line "point ID" and then its manifest; a point without one is a line "none ID". */
-export function manifestsScript(repository: Repository, points: readonly RestorePoint[]): string {
-  return script(
-    `${restic(repository)}
-for id in ${points.map(({ id }) => id).join(" ")}; do
-  if manifest=$(restic --no-lock dump "$id" ${BACKUP_PATHS.manifest} 2>/dev/null); then printf 'point %s\\n%s\\n' "$id" "$manifest"; else echo "none $id"; fi
-done`,
-    secretsOf(repository),
-  );
 }
 
 /** Writes everything that a point holds to standard output, as a tar archive. */

@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
+import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
 import { EXIT } from "../../command/exit-codes";
 import { claimOrConfirm } from "../../procedure/open-claims";
@@ -9,9 +10,11 @@ import { createRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
 import { RESTORE, runRestore } from "./procedure";
 import { downtimeOf, type DataJobs } from "./jobs";
-import { chooseSource, listPoints, inspectJobs, inspectNodes, readManifests, resticNode } from "./inspection";
+import { inspectJobs, inspectNodes } from "./inspection";
+import { parseMoment, parseRecoveryTime, type Destination } from "./moment";
 import { planRestore } from "./plan";
-import { choosePoint, parseMoment } from "./points";
+import { choosePoint, type PointSelector } from "./points";
+import { findBackups, readManifests } from "./points-source";
 import { chooseRecord, recordsOn } from "./record";
 import { isLate, restoreReport, type RestoreReport } from "./report";
 import { sshOperations } from "./ssh-operations";
@@ -19,6 +22,7 @@ import { stampOf } from "./swap";
 import { formatPlan, formatProblems, formatReport } from "./text";
 import {
   inPlaceCommand,
+  recoveryTime,
   type NodeFacts,
   type RepositorySource,
   type RestoreFacts,
@@ -28,10 +32,9 @@ import {
   type UnreachableNode,
 } from "./types";
 
-export interface RestoreOptions {
+export interface RestoreOptions extends Destination {
   readonly at?: string;
   readonly snapshot?: string;
-  readonly to?: string;
   readonly from: string;
   readonly beside?: boolean;
   readonly inPlace?: boolean;
@@ -63,7 +66,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   }
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
     logError(
-      `This replaces the data of "${env.name}" with that of ${plan.request.point.time.toISOString()}. ` +
+      `This replaces the data of "${env.name}" with that of ${recoveryTime(plan.request.point).toISOString()}. ` +
         `Nothing was changed; to do it: ` +
         `${inPlaceCommand(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );
@@ -116,15 +119,7 @@ type Prepared =
 async function prepare(context: ActionContext, options: RestoreOptions, now: Date): Promise<Prepared> {
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
-  const at = options.at === undefined ? undefined : parseMoment(options.at, now);
-  if (options.snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(options.snapshot))
-    throw new Error(
-      `--snapshot ${options.snapshot} is no restore point's id: give at least four of its hex digits; see: ${gvfx} data backups`,
-    );
-  if (options.to !== undefined && !env.nodes.some(({ name }) => name === options.to))
-    throw new Error(
-      `--to ${options.to}: there is no such app node; there are ${env.nodes.map(({ name }) => name).join(", ")}`,
-    );
+  const selector = parseSelector(options, now, gvfx);
   const looking = progress.step("look at the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
     inspectNodes(env, access, signal),
@@ -133,9 +128,9 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
   const destination = options.to ?? env.dataPlane.node;
   const proven = mode === "in-place" ? recordsOn(nodes, destination) : [];
   const { point, from, manifest } =
-    chooseRecord(proven, options.snapshot) ??
-    (await readRepository(context, nodes, { mode, at, options }).catch((error: unknown) => {
-      if (signal.aborted || proven.length === 0) throw error;
+    chooseRecord(proven, selector.snapshot, selector.to) ??
+    (await readRepository(context, nodes, selector, options.from, destination).catch((error: unknown) => {
+      if (signal.aborted || proven.length === 0 || isRefusedTime(error)) throw error;
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}; ` +
           `what was restored on ${destination} and proven needs no repository: ` +
@@ -146,7 +141,7 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
   const target = targetOf(env, options, mode, from);
   looking.done(`backup ${point.id.slice(0, 8)} of ${point.time.toISOString()}`);
   const objectBytes = Object.values(manifest.objects).reduce((sum, bucket) => sum + bucket.bytes, 0);
-  const bytes = manifest.postgres.bytes + objectBytes;
+  const bytes = manifest.postgres.bytes + objectBytes + (point.replay?.bytes ?? 0);
   const facts: RestoreFacts = {
     environment: env.name,
     gvfx,
@@ -175,32 +170,38 @@ function targetOf(
   return to ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
 }
 
-interface PointQuery {
-  readonly mode: RestoreMode;
-  readonly at: Date | undefined;
-  readonly options: RestoreOptions;
+/** Runs before anything connects. @throws Error for a time or an id that is not valid */
+function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): PointSelector {
+  if (snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(snapshot))
+    throw new Error(
+      `--snapshot ${snapshot} is no restore point's id: give at least four of its hex digits; see: ${gvfx} data backups`,
+    );
+  return {
+    at: at === undefined ? undefined : parseMoment(at, now),
+    to: toTime === undefined ? undefined : parseRecoveryTime(toTime, now),
+    snapshot,
+  };
 }
+
+const isRefusedTime = (error: unknown): boolean => error instanceof ProblemError && error.id === "time-not-recoverable";
 
 /** @throws Error that says which backups there are, or why none can be read */
 async function readRepository(
-  { env, access, signal, gvfx }: ActionContext,
+  context: ActionContext,
   nodes: readonly (NodeFacts | UnreachableNode)[],
-  { mode, at, options }: PointQuery,
+  selector: PointSelector,
+  place: string,
+  destination: string,
 ): Promise<RestoreRecord> {
-  const from = chooseSource(env, nodes, options.from);
-  const on = resticNode(from, targetOf(env, options, mode, from));
-  const point = choosePoint(
-    await listPoints(env, access, from, on, signal),
-    { at, snapshot: options.snapshot },
-    `${gvfx} data backups`,
-    env.nomad.namespace,
-  );
-  const manifest = (await readManifests(access, from, on, [point], signal)).get(point.id);
+  const { env, gvfx } = context;
+  const backups = await findBackups(context, place, { nodes, destination });
+  const point = choosePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
+  const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(
       `backup ${point.id.slice(0, 8)} has no manifest that can be read: it was not made by this platform's job, or is damaged; choose another: ${gvfx} data backups`,
     );
-  return { point, from, manifest };
+  return { point, from: backups.source, manifest };
 }
 
 /** @returns the files */

@@ -94,13 +94,18 @@ function run() {
     rmSync(folder(config.name), { recursive: true, force: true });
     process.exit(status ?? 1);
   };
-  if (entrypoint === "restic")
-    return done(spawnSync("restic", rest.map(onHost), { env, stdio: ["ignore", "inherit", "inherit"] }).status);
+  if (entrypoint === "restic" || (entrypoint === "sh" && /restic/.test(image)))
+    return done(spawnSync(entrypoint, rest.map(onHost), { env, stdio: ["ignore", "inherit", "inherit"] }).status);
   if (entrypoint === "/bin/sh" && !detach) {
     const server = load(config.network.replace("container:", ""));
     return done(
       spawnSync("/bin/sh", ["-c", scriptOnHost(rest[1])], {
-        env: { ...env, MC_DOUBLE: server.volumes[0][0], MC_DOUBLE_USER: server.env.MINIO_ROOT_USER },
+        env: {
+          ...env,
+          PATH: `${env.PATH}:${postgresBin}`,
+          MC_DOUBLE: server?.volumes[0][0],
+          MC_DOUBLE_USER: server?.env.MINIO_ROOT_USER,
+        },
         stdio: ["ignore", "inherit", "inherit"],
       }).status,
     );

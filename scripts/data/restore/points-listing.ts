@@ -1,0 +1,177 @@
+/** The scripts that list a repository and the live streams on a node, and the parsing of what they print. */
+import { z } from "zod";
+import { BACKUP_PATHS, parseBackupManifest, SNAPSHOT_TAG, type BackupManifest } from "../../../contracts/backup";
+import {
+  STREAM_FILES,
+  STREAM_SNAPSHOT_TAG,
+  streamMarkSchema,
+  STREAMS_FOLDER,
+  TAG_PREFIXES,
+} from "../../../contracts/backup-stream";
+import { ProblemError } from "../../../contracts/problem";
+import { JOBS } from "../../../contracts/services";
+import { quoted } from "../../../contracts/shell";
+import { hostVolume } from "../../../contracts/volumes";
+import { repositoryFolder } from "./node-facts";
+import type { BaseBackup, Catalog, StreamState } from "./ranges";
+import { resticContainer, secretsOf, UNREADABLE, type Repository } from "./repository";
+import { script } from "./shell";
+
+/** In the backup volume: `<snapshot id>.json`. Each start of restic derives its key anew, which takes half a second. */
+const MANIFEST_CACHE = "manifests";
+/** Each takes a core, and up to 64 MiB for its key, on a node that may be trading. */
+const CONCURRENT_DUMPS = 4;
+export const NO_REPOSITORY = "no repository";
+
+/** The caller hangs up once another node has the answer, and the secrets must still be removed. */
+const begin = (volumesRoot: string): string => `trap 'exit 141' PIPE
+volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
+
+/** The marks are read before the snapshots, so that the base backup which a stream names is among them. */
+const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*/; do
+  base=$(cat "$folder${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder${STREAM_FILES.mark}") || continue
+  printf 'live %s %s %s %s\\n' "$(basename "$folder")" "$base" "$(du -sk "$folder" 2>/dev/null | cut -f 1)" "$mark"
+done`;
+
+/** Prints the node's time, the live streams, the snapshots and the cached manifests. It starts restic once, and takes no lock. */
+export function listScript(repository: Repository, volumesRoot: string): string {
+  const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY}; return; }\n${PRINT_STREAMS}`;
+  return script(
+    `${begin(volumesRoot)}
+echo connected
+${repository.place.kind === "local" ? local : ""}
+echo "now $(date +%s.%N)"
+if ! snapshots=$(${resticContainer(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
+  problem=$(cat "$secrets/errors")
+  case $problem in
+${UNREADABLE}
+  esac
+fi
+printf 'snapshots %s\\n' "$snapshots"
+awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE}/*.json 2>/dev/null || true`,
+    secretsOf(repository),
+  );
+}
+
+/** Prints "point ID" and its manifest for each backup, or "none ID", and caches the manifests where the disk allows it. */
+export function manifestsScript(repository: Repository, volumesRoot: string, ids: readonly string[]): string {
+  const dump = `cd "$(mktemp -d)"
+printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
+for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
+rm -r "$PWD"`;
+  return script(
+    `${begin(volumesRoot)}
+cache=$volume/${MANIFEST_CACHE}
+mkdir "$cache" 2>/dev/null || true
+${resticContainer(repository, "sh")} -ec ${quoted(dump)} >"$secrets/manifests"
+while read -r id manifest; do
+  [ -n "$manifest" ] || { echo "none $id"; continue; }
+  printf 'point %s\\n%s\\n' "$id" "$manifest"
+  { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true
+done <"$secrets/manifests"`,
+    secretsOf(repository),
+  );
+}
+
+export interface Listing extends Catalog {
+  /** The node's clock when it read the marks. The operator's may be off by more than the lag. */
+  readonly at: Date;
+  /** By snapshot id. */
+  readonly cached: ReadonlyMap<string, BackupManifest | null>;
+}
+
+const snapshotsSchema = z
+  .array(
+    z.object({
+      id: z.string().regex(/^[0-9a-f]{64}$/),
+      time: z.string(),
+      hostname: z.string(),
+      tags: z.array(z.string()).nullish(),
+      original: z.string().optional(),
+      /** Since restic 0.17. */
+      summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
+    }),
+  )
+  .nullable();
+
+/**
+ * @param namespace whose snapshots count: the backup job gives it as restic's host
+ * @throws ProblemError when restic printed no list
+ */
+export function parseListing(lines: readonly string[], node: string, namespace: string): Listing {
+  const values = (word: string): string[] =>
+    lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
+  const bases: BaseBackup[] = [];
+  const streams = values("live").flatMap((line) => parseLiveStream(line, node));
+  for (const { id, time, hostname, tags, original, summary } of parseSnapshots(values("snapshots")[0] ?? "")) {
+    if (hostname !== namespace || !tags) continue;
+    const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
+    const { stream, run, base, from, until } = TAG_PREFIXES;
+    const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)) };
+    const end = new Date(tag(until));
+    if (tags.includes(SNAPSHOT_TAG))
+      bases.push({
+        id,
+        time: new Date(time),
+        ...(original && { original }),
+        ...(link.stream && link.run && !Number.isNaN(+link.from) && { link }),
+      });
+    else if (tags.includes(STREAM_SNAPSHOT_TAG) && !Number.isNaN(+end))
+      streams.push({
+        stream: link.stream,
+        base: tag(base),
+        source: { kind: "snapshot", id },
+        until: end,
+        bytes: summary?.total_bytes_processed,
+      });
+  }
+  return {
+    bases: bases.sort((a, b) => +b.time - +a.time),
+    streams,
+    at: new Date(Number.parseFloat(values("now")[0]) * 1_000),
+    cached: parseManifests(lines),
+  };
+}
+
+function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSchema>> {
+  try {
+    return snapshotsSchema.parse(JSON.parse(printed)) ?? [];
+  } catch (error) {
+    throw new ProblemError(
+      "no-snapshot-list",
+      {},
+      `restic printed no list of snapshots, so nothing is known of the backups: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
+    );
+  }
+}
+
+/** A folder with an unreadable mark restores nothing; its stream snapshots still do. */
+function parseLiveStream(line: string, node: string): StreamState[] {
+  const [stream, base, kibibytes, mark] = line.split(" ");
+  try {
+    const until = new Date(streamMarkSchema.parse(JSON.parse(mark)).time);
+    return [{ stream, base, source: { kind: "live", node }, until, bytes: Number(kibibytes) * 1_024 }];
+  } catch {
+    return [];
+  }
+}
+
+/** Manifests by snapshot id; null for one that cannot be read. */
+export function parseManifests(lines: readonly string[]): ReadonlyMap<string, BackupManifest | null> {
+  const texts = new Map<string, string[] | null>();
+  let current: string[] | undefined;
+  for (const line of lines) {
+    const [, kind, id] = /^(point|none) ([0-9a-f]{64})$/.exec(line) ?? [];
+    if (kind === undefined) current?.push(line);
+    else if (kind === "none") texts.set(id, null);
+    else texts.set(id, (current = []));
+  }
+  const readable = (text: string[] | null): BackupManifest | null => {
+    try {
+      return text && parseBackupManifest(text.join("\n"));
+    } catch {
+      return null;
+    }
+  };
+  return new Map([...texts].map(([id, text]) => [id, readable(text)]));
+}

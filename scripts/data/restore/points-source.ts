@@ -1,0 +1,164 @@
+/** Finds the repository with the newest backups, and reads what it holds. */
+import type { BackupManifest } from "../../../contracts/backup";
+import { Duration } from "../../../contracts/units";
+import { errorMessage } from "../../command/format";
+import { runScript, SshFailure } from "../../systems/ssh";
+import type { ActionContext } from "./command";
+import { newestPoint } from "./points";
+import {
+  listScript,
+  manifestsScript,
+  NO_REPOSITORY,
+  parseListing,
+  parseManifests,
+  type Listing,
+} from "./points-listing";
+import { isUnreachable, recoveryTime, type NodeFacts, type RepositorySource, type UnreachableNode } from "./types";
+
+/** Once one node has listed backups, a listing waits no longer than this for another to connect. SSH itself waits 5 s. */
+const CONNECT_GRACE = Duration.ms(1_500);
+/** The mark moves every second. Backups that are this recent are being written now, so no other node has newer ones. */
+const CURRENT = Duration.seconds(10);
+
+export type SourceContext = Pick<ActionContext, "env" | "access" | "signal" | "logError">;
+
+export interface Backups extends Listing {
+  readonly source: RepositorySource;
+  /** Where restic runs. */
+  readonly node: string;
+}
+
+/** What a restore has found out before. */
+export interface Inspected {
+  readonly nodes: readonly (NodeFacts | UnreachableNode)[];
+  /** The node that is restored to. It reads from S3. */
+  readonly destination: string;
+}
+
+interface Failure {
+  readonly node: string;
+  readonly error: unknown;
+}
+
+/**
+ * Both app nodes have a repository after the data plane has moved, or after the backup node was down.
+ * `local` is then the one with the newest recovery point.
+ * @param from `local`, `s3` or a node
+ * @throws Error that says what was found
+ */
+export async function findBackups(context: SourceContext, from: string, inspected?: Inspected): Promise<Backups> {
+  const { env } = context;
+  const names = env.nodes.map(({ name }) => name);
+  if (!["local", "s3", ...names].includes(from))
+    throw new Error(`--from ${from} is no place of backups: use local, s3, or an app node (${names.join(", ")})`);
+  const unreachable = (from === "local" ? (inspected?.nodes ?? []) : []).filter(isUnreachable);
+  const usable = inspected?.nodes.filter((node) => !isUnreachable(node) && node.hasRepository).map(({ name }) => name);
+  const candidates =
+    from === "local" ? (usable ?? names) : from !== "s3" ? [from] : inspected ? [inspected.destination] : names;
+  const { found, failures } = await listNodes(context, candidates, from === "s3", inspected === undefined);
+  const isSilent = ({ error }: Failure): boolean =>
+    error instanceof SshFailure && ["unreachable", "interrupted"].includes(error.reason);
+  // A repository beside the data may be an old one with an old key. The backup node's must not be passed over.
+  const fatal = failures.find(
+    (failure) =>
+      (found.length === 0 && from !== "local") ||
+      (!isSilent(failure) && (found.length === 0 || (from === "local" && failure.node !== env.dataPlane.node))),
+  );
+  if (fatal) throw fatal.error;
+  const unread = [
+    ...unreachable.map(({ name, silent }) => `${name} does not answer: ${silent}`),
+    ...failures.map(
+      (failure) => `${isSilent(failure) ? `${failure.node} does not answer: ` : ""}${errorMessage(failure.error)}`,
+    ),
+  ];
+  const [newest] = found.sort((a, b) => newestTime(b) - newestTime(a));
+  if (!newest)
+    throw new Error(
+      `${from === "local" ? "no node that answers has a" : `${from} has no`} repository of backups${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
+        `${env.dataPlane.backup.s3 ? "restore from the second copy: --from s3" : "bring the node with the backups back; there is no second copy (dataPlane.backup.s3)"}`,
+    );
+  if (from === "local" && !isCurrent(newest))
+    for (const why of unread) context.logError(`Warning: only the backups on ${newest.node} were read (${why})`);
+  return newest;
+}
+
+function newestTime(listing: Listing): number {
+  const point = newestPoint(listing);
+  return point ? +recoveryTime(point) : 0;
+}
+
+const isCurrent = (listing: Listing): boolean => +listing.at - newestTime(listing) < CURRENT.milliseconds;
+
+/** Lists all nodes at once, and hangs up on those whose answer is no longer needed. */
+async function listNodes(
+  context: SourceContext,
+  nodes: readonly string[],
+  s3: boolean,
+  impatient: boolean,
+): Promise<{ readonly found: Backups[]; readonly failures: Failure[] }> {
+  const found: Backups[] = [];
+  const failures: Failure[] = [];
+  const unneeded = new AbortController();
+  const attempts = nodes.map((node) => ({ node, connected: false, late: false, hangUp: new AbortController() }));
+  const dropLate = (): void => {
+    for (const { connected, late, hangUp } of attempts) if (late && !connected && found.length > 0) hangUp.abort();
+  };
+  await Promise.all(
+    attempts.map(async (attempt) => {
+      const { node, hangUp } = attempt;
+      const source: RepositorySource = s3 ? { kind: "s3" } : { kind: "local", node };
+      const text = listScript(await context.access.repository(source), volumesRootOf(context, node));
+      const timer = setTimeout(() => {
+        attempt.late = impatient;
+        dropLate();
+      }, CONNECT_GRACE.milliseconds);
+      try {
+        const signal = AbortSignal.any([context.signal, unneeded.signal, hangUp.signal]);
+        const lines = await runOn({ ...context, signal }, node, text, () => void (attempt.connected = true));
+        if (lines.includes(NO_REPOSITORY)) return;
+        const listing = parseListing(lines, node, context.env.nomad.namespace);
+        found.push({ ...listing, source, node });
+        if (s3 || isCurrent(listing)) unneeded.abort();
+        dropLate();
+      } catch (error) {
+        if (context.signal.aborted) throw error;
+        if (!unneeded.signal.aborted) failures.push({ node, error });
+      } finally {
+        clearTimeout(timer);
+      }
+    }),
+  );
+  return { found, failures };
+}
+
+/** Manifests by id; null for a backup without one that can be read. Only those that the node has not cached cost a request. */
+export async function readManifests(
+  context: SourceContext,
+  { source, node, bases, cached }: Backups,
+  points: readonly { readonly id: string }[],
+): Promise<ReadonlyMap<string, BackupManifest | null>> {
+  const originalOf = (copy: string): string => bases.find(({ id }) => id === copy)?.original ?? copy;
+  const known = new Map(points.map(({ id }) => [id, cached.get(id) ?? cached.get(originalOf(id)) ?? null]));
+  const missing = [...known.keys()].filter((id) => !known.get(id));
+  if (missing.length === 0) return known;
+  const text = manifestsScript(await context.access.repository(source), volumesRootOf(context, node), missing);
+  return new Map([...known, ...parseManifests(await runOn(context, node, text))]);
+}
+
+const volumesRootOf = ({ env }: SourceContext, node: string): string =>
+  env.nodes.find(({ name }) => name === node)!.volumesRoot;
+
+async function runOn(
+  { access, signal }: SourceContext,
+  node: string,
+  text: string,
+  onLine?: () => void,
+): Promise<string[]> {
+  try {
+    return await runScript(access.machine(node), text, { variables: access.sshVariables, signal, onLine });
+  } catch (error) {
+    if (error instanceof SshFailure && error.reason === "other")
+      throw new Error(`the backups cannot be read on ${node}: ${error.message}`);
+    throw error;
+  }
+}
