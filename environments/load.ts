@@ -6,6 +6,7 @@ import { ProblemError } from "../contracts/problem";
 import { isPath, readEnvironmentFile, seenFrom } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
 import { labExistingMachines } from "./lab-existing";
+import { labRebuilt, labWithS3 } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment } from "./parse";
 import { IN_CHECKOUT, mustBeRoot, SOURCES } from "./place";
@@ -26,13 +27,15 @@ function environmentOf(exported: { default?: EnvironmentFile; production?: Envir
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
  * Of the lab, to be chosen by hand and not counted among the environments. With its name and state: after a loss, without
- * a tailnet, behind exit nodes. With their own: legacy on a node, existing machines.
+ * a tailnet, behind exit nodes, with S3. With their own: legacy on a node, existing machines.
  */
 const VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,
   "lab-legacy-on-server-1": labLegacyOnServer1,
   "lab-without-tailnet": labWithoutTailnet,
   "lab-with-egress": labWithEgress,
+  "lab-with-s3": labWithS3,
+  "lab-rebuilt": labRebuilt,
   "lab-existing-machines": labExistingMachines,
 };
 

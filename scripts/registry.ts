@@ -27,6 +27,7 @@ import { statusCommand } from "./health/status/command";
 import { renderCommand } from "./build/render";
 import { reviewCommand } from "./deploy/review/command";
 import { authorityCommand, rotateCommand } from "./keys/rotation/command";
+import { kitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { migration } from "./migration/extension";
 
@@ -78,6 +79,7 @@ export function createProgram(environment: () => Environment): Command {
       secretsCommand(environment),
       rotateCommand(environment),
       authorityCommand(environment),
+      kitCommand(environment),
     ],
     "Move data and trading:": [
       dataCommand(

@@ -20,7 +20,8 @@ export type ClaimKind =
   | "backfill"
   | "restart"
   | "deploy"
-  | "drill";
+  | "drill"
+  | "kit";
 
 export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   "data-move": { label: "a data move", resume: "data move --resume", revert: "data move undo" },
@@ -33,10 +34,10 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   },
   cutover: { label: "a cutover", resume: "cutover run", revert: "cutover roll-back" },
   // The two rollbacks to legacy must not wait for a deploy that hangs.
-  "roll-back": { label: "a cutover's roll-back", resume: "cutover roll-back", allows: ["deploy"] },
+  "roll-back": { label: "a cutover's roll-back", resume: "cutover roll-back", allows: ["deploy", "kit"] },
   "give-nomad": { label: "a hand-over of the worker to Nomad" },
   // Before a data move can be undone, legacy must own the worker.
-  "give-legacy": { label: "a hand-over of the worker to legacy", allows: ["data-move", "deploy"] },
+  "give-legacy": { label: "a hand-over of the worker to legacy", allows: ["data-move", "deploy", "kit"] },
   import: { label: "an import into a running Convex" },
   // The two below fix what a gate of a cutover found.
   backfill: { label: "a backfill", allows: ["cutover", "deploy"] },
@@ -48,4 +49,10 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
     allowsSuspended: ["data-move", "restore", "cutover", "roll-back"],
   },
   drill: { label: "a drill" },
+  // It only reads, but states and secrets must be of one moment.
+  kit: {
+    label: "the creation of a recovery kit",
+    allows: ["backfill"],
+    allowsSuspended: ["data-move", "restore", "cutover", "roll-back"],
+  },
 };

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { gvfxFor } from "../../command/invocation";
+import { createKitCommand } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
 import { initSecrets, type SecretInput } from "../../keys/secrets/init";
 import { readPaths, type AtPath } from "../../keys/secrets/state";
@@ -83,7 +84,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${lockFileOf(env)} and ${env.nomad.authorityFile}.`,
-      ...(env.backend.kind === "local" ? [`Back up ${env.backend.folder}: it has the cluster's keys and tokens.`] : []),
+      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createKitCommand(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${RESET_INITIALIZE}.`] : []),
       `Next: ${gvfx} status`,
     ].join("\n"),

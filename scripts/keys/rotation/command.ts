@@ -3,6 +3,7 @@ import { Argument, Command } from "commander";
 import { nextOf, SHARED_KEYS, stepOf, type SharedKey } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
+import { createKitCommand } from "../kit/status";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
@@ -115,6 +116,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           { trapInterrupt: say },
         );
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
+        if (!writeOnly) say(`create a new recovery kit: ${createKitCommand(env)}`);
 
         async function planKeys(): Promise<Steps> {
           if (

@@ -1,6 +1,7 @@
 /** The work of `gvfx secrets init`, which a first deploy does too. */
 import type { Environment } from "../../../environments/schema";
-import { readSecretCommand, secretStoreName, type SecretStore } from "../../systems/secret-store";
+import { secretStoreName, type SecretStore } from "../../systems/secret-store";
+import { createKitCommand } from "../kit/status";
 import { isGivenByFile, mustLack, readDotenv, secretsIn, type Dotenv } from "./dotenv";
 import { fillSecrets, type Ask } from "./fill";
 import { nameOfFile, type GivenValues } from "./given";
@@ -66,7 +67,7 @@ export async function initSecrets(
   if (written.includes("BACKUP_KEY"))
     log(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
-        readSecretCommand(env, "ops/backup", "BACKUP_KEY"),
+        createKitCommand(env),
     );
   return stateOf(env, await readPaths(store));
 }

@@ -71,7 +71,11 @@ export function connectToLab(
     },
     consul() {
       const { consul } = labAccess(env);
-      const own = stackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
+      // As for an operator, an exported management token wins: after a rebuild, the cutover's state has a lost one.
+      const own =
+        variables.CONSUL_HTTP_TOKEN === consul.token
+          ? consul.token
+          : stackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
       const addresses = machines
         .filter(({ role }) => role === "consul")
         .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.consulHttps) ?? [])

@@ -1,0 +1,111 @@
+/** The kit's encryption: the age format (https://age-encryption.org/v1), to X25519 recipients or a passphrase. */
+import { ProblemError } from "../../../contracts/problem";
+import { decoded } from "../../../contracts/text-file";
+
+export type Lock = { readonly passphrase: string } | { readonly recipients: readonly string[] };
+export type Key = { readonly passphrase: string } | { readonly identities: readonly string[] };
+
+const MAGIC = "age-encryption.org/v1\n";
+const ARMOR = "-----BEGIN AGE ENCRYPTED FILE-----";
+
+/** Loaded on first use: no other command needs it. */
+const loadAge = () => import("age-encryption");
+
+/** @throws ProblemError for the first that is not an age public key */
+export async function checkRecipients(recipients: readonly string[]): Promise<void> {
+  const { Encrypter } = await loadAge();
+  for (const [index, recipient] of recipients.entries())
+    try {
+      new Encrypter().addRecipient(recipient);
+    } catch {
+      // Not quoted: it may be the private key.
+      throw new ProblemError(
+        "kit-recipient",
+        { index },
+        `recipient ${index + 1} is not an age public key (age1…). SSH keys and plugins are not supported.\n` +
+          `Fix: age-keygen -y KEY_FILE prints it`,
+      );
+    }
+}
+
+/** @returns the ciphertext, and a key that opens it. For recipients that is an extra identity which exists only in memory */
+export async function encrypt(plain: Uint8Array, lock: Lock): Promise<{ sealed: Uint8Array; key: Key }> {
+  const age = await loadAge();
+  const encrypter = new age.Encrypter();
+  if ("passphrase" in lock) {
+    encrypter.setPassphrase(lock.passphrase);
+    return { sealed: await encrypter.encrypt(plain), key: lock };
+  }
+  const identity = await age.generateIdentity();
+  for (const recipient of [...lock.recipients, await age.identityToRecipient(identity)])
+    encrypter.addRecipient(recipient);
+  return { sealed: await encrypter.encrypt(plain), key: { identities: [identity] } };
+}
+
+/**
+ * @param content binary, or armored by `age --armor`
+ * @param getKey is told whether the file is encrypted to a passphrase
+ * @throws ProblemError when it is not an age file, is damaged, or does not open with the key
+ */
+export async function decrypt(
+  file: string,
+  content: Buffer,
+  getKey: (passphrase: boolean) => Promise<Key>,
+): Promise<Buffer> {
+  const age = await loadAge();
+  const damaged = (error: unknown): never => {
+    throw new ProblemError(
+      "kit-damaged",
+      { file },
+      `${file} is truncated or damaged (${(error as Error).message}).\nFix: use another copy of the kit`,
+    );
+  };
+  const text = decoded(content).trim();
+  const sealed = text.startsWith(ARMOR)
+    ? await (async () => Buffer.from(age.armor.decode(text)))().catch(damaged)
+    : content;
+  const head = sealed.toString("latin1", 0, 64);
+  if (!head.startsWith(MAGIC))
+    throw new ProblemError(
+      "kit-not-age",
+      { file },
+      `${file} is not an age file.\nFix: name the file that gvfx kit create wrote, and copy it in binary mode`,
+    );
+
+  const key = await getKey(head.startsWith(`${MAGIC}-> scrypt `));
+  const decrypter = new age.Decrypter();
+  if ("passphrase" in key) decrypter.addPassphrase(key.passphrase);
+  else for (const identity of key.identities) addIdentity(decrypter, identity);
+  try {
+    return Buffer.from(await decrypter.decrypt(new Uint8Array(sealed)));
+  } catch (error) {
+    if (!(error as Error).message.startsWith("no identity matched")) return damaged(error);
+    const what = "passphrase" in key ? "passphrase" : "identity";
+    throw new ProblemError(
+      "kit-wrong-key",
+      { file },
+      `this ${what} does not open ${file}.\nFix: use the ${what} that the kit was created for`,
+    );
+  }
+}
+
+function addIdentity(decrypter: { addIdentity(identity: string): void }, identity: string): void {
+  try {
+    decrypter.addIdentity(identity);
+  } catch {
+    // The library's message quotes the key.
+    throw new ProblemError("kit-identity", {}, "the identity file has a damaged key.\nFix: use another copy of it");
+  }
+}
+
+/** The private keys in a file of age-keygen. */
+export function parseIdentities(file: string, text: string): string[] {
+  const identities = text.match(/^[ \t]*AGE-SECRET-KEY-1\S+/gm)?.map((line) => line.trim());
+  if (identities) return identities;
+  throw new ProblemError(
+    "kit-identity",
+    { file },
+    `${file} has no age private key (AGE-SECRET-KEY-1…).\n` +
+      `Fix: name the file that age-keygen wrote. If that is encrypted: age -d ${file} | gvfx kit … --identity -`,
+  );
+}

@@ -1,0 +1,213 @@
+/** `gvfx kit`: the encrypted recovery kit, which holds what the off-site backup cannot. */
+import { readFileSync } from "node:fs";
+import password from "@inquirer/password";
+import { Command, Option } from "commander";
+import { quoted } from "../../../contracts/shell";
+import { mustBeRoot } from "../../../environments/place";
+import type { Environment } from "../../../environments/schema";
+import { Interrupted, UserError } from "../../command/errors";
+import { errorMessage } from "../../command/format";
+import type { CommandIo } from "../../command/io";
+import { withLocks } from "../../procedure/lock-lifetime";
+import { openStoredClaims } from "../../procedure/open-claims";
+import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { GivenValues, nameOfFile, type GivenDependencies } from "../secrets/given";
+import { checkRecipients, decrypt, parseIdentities, type Lock } from "./age";
+import { unpackKit, type Kit } from "./archive";
+import type { OnConflict } from "./conflict";
+import { collectKit, listUncommitted, readRevision, requireNewFile, writeKit } from "./create";
+import { restoreCutover } from "./cutover";
+import { restoreFiles } from "./restore-files";
+import { restoreSecrets } from "./secrets";
+import { recordKit } from "./status";
+
+export interface KitDependencies extends CommandIo, Pick<GivenDependencies, "prompt" | "readInput"> {
+  /** @default whether standard output is a terminal */
+  readonly terminal?: boolean;
+}
+
+interface OpenFlags {
+  readonly identity?: string;
+}
+
+interface RestoreFlags extends OpenFlags {
+  readonly secrets: boolean;
+  readonly keepExisting?: boolean;
+  readonly overwrite?: boolean;
+}
+
+const PASSPHRASE = "GVFX_KIT_PASSPHRASE";
+/** Whoever gets the file can guess offline. */
+const SHORTEST_PASSPHRASE = 12;
+/** What `data restore` and `data backups` read from variables of the same name. */
+const RESTORE_KEYS = [
+  "BACKUP_KEY",
+  "BACKUP_S3_KEY_ID",
+  "BACKUP_S3_SECRET_KEY",
+  "MINIO_ROOT_USER",
+  "MINIO_ROOT_PASSWORD",
+];
+
+export function kitCommand(environment: () => Environment, io: KitDependencies = {}): Command {
+  const { variables = process.env, terminal = process.stdout.isTTY } = io;
+  const given = new GivenValues({ prompt: process.stdin.isTTY ? promptOnStderr : undefined, ...io }, variables);
+  const run = createActionFactory(environment, io);
+  const identityOption = (): Option =>
+    new Option("--identity <file>", "the private key of a recipient, as age-keygen wrote it; - is standard input");
+
+  async function askPassphrase(question: string): Promise<string> {
+    if (variables[PASSPHRASE]) return variables[PASSPHRASE];
+    if (given.prompt) return given.prompt(question);
+    throw new UserError(`there is no terminal to prompt for the passphrase.\nFix: set ${PASSPHRASE}`);
+  }
+
+  async function chooseLock(recipients: readonly string[]): Promise<Lock> {
+    await checkRecipients(recipients);
+    if (recipients.length > 0) return { recipients };
+    const passphrase = await askPassphrase("Passphrase of the new kit:");
+    if (passphrase.trim().length < SHORTEST_PASSPHRASE)
+      throw new UserError(
+        `the passphrase is shorter than ${SHORTEST_PASSPHRASE} characters, and protects every secret.\nFix: use six random words, or --recipient`,
+      );
+    if (passphrase !== (await askPassphrase("Repeat it:")))
+      throw new UserError("the passphrases differ, so no kit was written.\nFix: repeat the command");
+    return { passphrase };
+  }
+
+  async function openKit(file: string, { identity }: OpenFlags): Promise<Kit> {
+    const archive = await decrypt(file, readKitFile(file), async (byPassphrase) => {
+      if (byPassphrase) return { passphrase: await askPassphrase("Passphrase of the kit:") };
+      if (identity === undefined)
+        throw new UserError(`${file} is encrypted to a recipient's key.\nFix: add --identity KEY_FILE`);
+      const text = given.textOf(identity);
+      return { identities: parseIdentities(nameOfFile(identity), text) };
+    });
+    return unpackKit(file, archive);
+  }
+
+  const command = new Command("kit")
+    .description("create or restore the encrypted recovery kit: Terraform states, secrets and the backups' keys")
+    .addHelpText("after", `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE}. See docs/kit.md.`);
+
+  command
+    .command("create")
+    .description("write a new kit, in the age format")
+    .argument("<file>", "must not exist")
+    .option(
+      "--recipient <key>",
+      "encrypt to an age public key instead of a passphrase; may be repeated",
+      (key: string, keys: readonly string[] = []) => [...keys, key.trim()],
+    )
+    .addHelpText(
+      "after",
+      "\nNeeds the operator's NOMAD_TOKEN, the cutover operator's CONSUL_HTTP_TOKEN and, with Vault, VAULT_TOKEN. A local state provides the first two.",
+    )
+    .action(
+      run(async ({ env, connection, write, logError, now }, file: string, flags: { recipient?: string[] }) => {
+        requireNewFile(file);
+        const lock = await chooseLock(flags.recipient ?? []);
+        const claim = () => openStoredClaims(connection, logError).take("kit");
+        const kit = await withLocks({ claim }, () => collectKit(connection, now()));
+        await writeKit(file, kit, lock);
+        recordKit(kit);
+        write(formatCreated(env, file, kit));
+        const uncommitted = await listUncommitted(kit);
+        if (uncommitted.length > 0)
+          logError(`in neither the kit nor its revision: ${uncommitted.join(", ")}.\nFix: commit and push them`);
+      }),
+    );
+
+  command
+    .command("restore")
+    .description("write the kit's files into this folder, or its secrets into the secret store")
+    .argument("<file>", "the kit")
+    .option(
+      "--secrets",
+      "instead of the files: store the secrets, and the cutover's missing switches and ledger",
+      false,
+    )
+    .addOption(identityOption())
+    .addOption(new Option("--keep-existing", "keep what exists with other content").conflicts("overwrite"))
+    .option("--overwrite", "replace what exists with other content, and keep a copy of it")
+    .action(
+      run(async (context, file: string, flags: RestoreFlags) => {
+        const onConflict: OnConflict = flags.overwrite ? "overwrite" : flags.keepExisting ? "keep" : "refuse";
+        const kit = await openKit(file, flags);
+        context.write(`${file}: the kit of "${kit.environment}", created ${kit.createdAt}`);
+        if (flags.secrets) return restoreToCluster(context, kit, onConflict);
+        mustBeRoot();
+        context.write(restoreFiles(kit, onConflict, environment, context.now()).join("\n"));
+        recordKit(kit);
+        if (kit.revision && kit.revision !== (await readRevision()))
+          context.logError(
+            `The kit was created at another revision. To deploy what ran then: git checkout ${kit.revision}`,
+          );
+      }),
+    );
+
+  command
+    .command("keys")
+    .description("print shell exports of the keys that `data restore` needs while the secret store is lost")
+    .argument("<file>", "the kit")
+    .addOption(identityOption())
+    .action(
+      run(async ({ write }, file: string, flags: OpenFlags) => {
+        if (terminal)
+          throw new UserError(
+            `this would show secrets on the terminal.\nFix: run it inside eval "$(…)", with npm's --silent`,
+          );
+        const fields = Object.values((await openKit(file, flags)).secrets).flatMap((path) => Object.entries(path));
+        const keys = fields.filter(([field]) => RESTORE_KEYS.includes(field));
+        write(keys.map(([field, value]) => `export ${field}=${quoted(value)}`).join("\n"));
+      }),
+    );
+  return command;
+}
+
+async function restoreToCluster(
+  { env, connection, write }: CommandContext,
+  kit: Kit,
+  onConflict: OnConflict,
+): Promise<void> {
+  if (kit.environment !== env.name)
+    throw new UserError(
+      `the kit belongs to "${kit.environment}", not to "${env.name}". Nothing was written.\nFix: set GVFX_ENV, or name another kit`,
+    );
+  const store = connection.secrets("read, create and update the secrets");
+  write((await restoreSecrets(env, store, kit.secrets, onConflict)).join("\n"));
+  const lines = await restoreCutover(connection, kit.cutover).catch((error: unknown) => {
+    throw new Error(
+      `the secrets are restored, but not the cutover's switches and ledger: ${errorMessage(error)}\n` +
+        `Fix: repeat the command with the management tokens of Consul and Nomad`,
+      { cause: error },
+    );
+  });
+  for (const line of lines) write(line);
+}
+
+function formatCreated({ backend }: Environment, file: string, { files, secrets, revision }: Kit): string {
+  const count = Object.values(secrets).flatMap((fields) => Object.keys(fields)).length;
+  return [
+    `${file} is written and was read back. It holds:`,
+    ...[...files.keys()].map((path) => `  ${path}`),
+    `  ${count} secrets, and the cutover's switches and ledger`,
+    ...(revision ? [`  the name of the git revision, ${revision.slice(0, 12)}`] : []),
+    ...(backend.kind === "hcp" ? ["The Terraform states are not in it: they stay in HCP Terraform."] : []),
+    "Store it off this machine, apart from its passphrase or private key.",
+  ].join("\n");
+}
+
+function readKitFile(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (error) {
+    throw new UserError(`the kit cannot be read: ${errorMessage(error)}.\nFix: check its path`);
+  }
+}
+
+/** Standard output may be read by `eval`. */
+function promptOnStderr(message: string): Promise<string> {
+  return password({ message, mask: false }, { output: process.stderr }).catch((error: Error) => {
+    throw error.name === "ExitPromptError" ? new Interrupted() : error;
+  });
+}

@@ -1,0 +1,101 @@
+/** Collects a kit and writes it. Only ciphertext reaches the disk. */
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { Environment } from "../../../environments/schema";
+import { UserError } from "../../command/errors";
+import { gvfxFor } from "../../command/invocation";
+import type { Connection } from "../../systems/connection";
+import { run } from "../../systems/run";
+import { decrypt, encrypt, type Lock } from "./age";
+import { packKit, unpackKit, type Kit } from "./archive";
+import { readCutover } from "./cutover";
+import { listStateFiles, parseState, readKitFiles } from "./files";
+import { readSecrets } from "./secrets";
+
+/** An earlier kit may hold the only copy of a key, so it is never replaced. */
+export function requireNewFile(file: string): void {
+  if (existsSync(file))
+    throw new UserError(
+      `${file} exists, and a kit replaces no file.\nFix: choose a new name, such as one with today's date`,
+    );
+  if (!statSync(dirname(file), { throwIfNoEntry: false })?.isDirectory())
+    throw new UserError(`${dirname(file)} is not a folder.\nFix: create it, or mount its disk`);
+}
+
+/** @throws UserError when the kit would be incomplete */
+export async function collectKit(connection: Connection, now: Date): Promise<Kit> {
+  const { env } = connection;
+  const files = readCompleteFiles(env);
+  const { secrets, lacking } = await readSecrets(env, connection.secrets("read every secret"));
+  if (lacking.length > 0)
+    throw incomplete(
+      `the secret store lacks ${lacking.join(", ")}`,
+      `see ${gvfxFor(env.name)} secrets check. If the store was lost: docs/runbooks/secret-store-lost.md`,
+    );
+  const cutover = await readCutover(connection);
+  const revision = await readRevision();
+  // Bare Terraform and cdktf take no claim.
+  if (!isDeepStrictEqual(files, readCompleteFiles(env)))
+    throw incomplete("the files changed while it was collected", "wait for the deploy, and repeat the command");
+  return {
+    environment: env.name,
+    createdAt: now.toISOString(),
+    ...(revision && { revision }),
+    files,
+    secrets,
+    cutover,
+  };
+}
+
+function readCompleteFiles(env: Environment): Map<string, Buffer> {
+  const states = listStateFiles(env);
+  const lock = states.map((state) => join(dirname(state), `.${basename(state)}.lock.info`)).find(existsSync);
+  if (lock)
+    throw incomplete(
+      "Terraform has locked a state",
+      `wait for it. If no Terraform runs: deploy again, or remove ${lock}`,
+    );
+  const files = readKitFiles(env);
+  if (states.length > 0 && !files.has(states[0]))
+    throw incomplete(`${states[0]} is missing or empty`, "create the kit on the machine that deployed the platform");
+  const damaged = states.find((state) => files.has(state) && !parseState(files.get(state)!));
+  if (damaged) throw incomplete(`${damaged} is not a Terraform state`, `restore it from ${damaged}.backup`);
+  return files;
+}
+
+function incomplete(why: string, fix: string): UserError {
+  return new UserError(`no kit was written, because it would be incomplete: ${why}.\nFix: ${fix}`, { problems: [why] });
+}
+
+/** Empty outside a git repository. */
+const askGit = (...args: string[]): Promise<string> =>
+  run("git", args).then(
+    ({ output }) => output.trimEnd(),
+    () => "",
+  );
+
+export const readRevision = (): Promise<string> => askGit("rev-parse", "HEAD");
+
+/** Changes that neither the kit nor its revision has. */
+export async function listUncommitted({ files }: Kit): Promise<string[]> {
+  const changed = await askGit("ls-files", "-z", "--others", "--exclude-standard", "--", "*.ts");
+  const edited = await askGit("diff", "-z", "--name-only", "--relative", "HEAD");
+  return `${changed}\0${edited}`.split("\0").filter((path) => path !== "" && !files.has(path));
+}
+
+/** The file appears only after its content was read back from the disk, decrypted and compared. */
+export async function writeKit(file: string, kit: Kit, lock: Lock): Promise<void> {
+  const { sealed, key } = await encrypt(await packKit(kit), lock);
+  const temporary = `${file}.${process.pid}.tmp`;
+  try {
+    writeFileSync(temporary, sealed, { mode: 0o600, flag: "wx", flush: true });
+    const readBack = await unpackKit(file, await decrypt(file, readFileSync(temporary), async () => key));
+    if (!isDeepStrictEqual(readBack, kit))
+      throw new Error(`${file} did not read back as it was written.\nFix: write it to another disk`);
+    requireNewFile(file);
+    renameSync(temporary, file);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+}

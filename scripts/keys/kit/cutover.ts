@@ -1,0 +1,65 @@
+/**
+ * The cutover's switches, evidence and ledger. They are written at run time, so no deploy brings them back: without them
+ * a rebuilt platform sends its users to legacy, and refuses `legacy.retired`.
+ */
+import { EVIDENCE_GATES } from "../../../constructs/cutover/evidence";
+import { kvPaths } from "../../../contracts/kv";
+import { CUTOVER_VARIABLES } from "../../../contracts/variables";
+import { isDeepStrictEqual } from "node:util";
+import type { Connection } from "../../systems/connection";
+import { ConsulCluster } from "../../systems/consul/cluster";
+import { NomadVariables } from "../../systems/nomad/variables";
+import type { CutoverRecords } from "./archive";
+
+function openConsul(connection: Connection): ConsulCluster {
+  const { addresses, token, transport } = connection.consul();
+  return new ConsulCluster(addresses, token, transport);
+}
+
+function listKeys({ env }: Connection): string[] {
+  const { workerOwner, traffic, sections, evidence } = kvPaths(env.nomad.namespace);
+  const gates = EVIDENCE_GATES.flatMap((gate) => [`${evidence}/${gate}`, `${evidence}/${gate}.record`]);
+  return [workerOwner, traffic, sections, ...gates];
+}
+
+export function listLedger(connection: Connection): Promise<string[]> {
+  return new NomadVariables(connection.nomad("reader")).list(CUTOVER_VARIABLES);
+}
+
+async function readLedger(connection: Connection): Promise<CutoverRecords["ledger"]> {
+  const paths = await listLedger(connection);
+  const entries = await new NomadVariables(connection.nomad("reader")).readAll(paths);
+  return Object.fromEntries(paths.map((path, index) => [path, entries[index]]));
+}
+
+export async function readCutover(connection: Connection): Promise<CutoverRecords> {
+  const consul = openConsul(connection);
+  const keys: Record<string, string> = {};
+  for (const key of listKeys(connection)) {
+    const entry = await consul.read(key);
+    if (entry) keys[key] = entry.value;
+  }
+  return { keys, ledger: await readLedger(connection) };
+}
+
+/** Creates what is missing, and changes nothing that exists. @returns a line for each change */
+export async function restoreCutover(connection: Connection, { keys, ledger }: CutoverRecords): Promise<string[]> {
+  const { workerOwner } = kvPaths(connection.env.nomad.namespace);
+  const consul = openConsul(connection);
+  const lines: string[] = [];
+  for (const key of listKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
+    // No worker may trade before the operator has reconciled the restored data with the exchange.
+    const value = key === workerOwner ? "nobody" : keys[key];
+    if (await consul.write(key, value, undefined))
+      lines.push(`created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`);
+  }
+
+  const present = await readLedger(connection);
+  const missing = Object.keys(ledger).filter((path) => path.startsWith(`${CUTOVER_VARIABLES}/`) && !present[path]);
+  if (missing.length === 0) return lines;
+  if (Object.entries(present).some(([path, items]) => !isDeepStrictEqual(items, ledger[path])))
+    return [...lines, "the cutover's ledger has entries that the kit lacks, and stays as it is"];
+  const variables = new NomadVariables(connection.nomad("management"));
+  for (const path of missing) await variables.create(path, ledger[path]);
+  return [...lines, `created in Nomad: ${missing.length} entries of the cutover's ledger`];
+}

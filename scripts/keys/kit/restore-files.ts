@@ -1,0 +1,88 @@
+/** Writes a kit's files. All conflicts are found before the first write. */
+import {
+  copyFileSync,
+  chmodSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, isAbsolute } from "node:path";
+import { ProblemError } from "../../../contracts/problem";
+import { decoded } from "../../../contracts/text-file";
+import type { Environment } from "../../../environments/schema";
+import type { Kit } from "./archive";
+import { conflictError, type OnConflict } from "./conflict";
+import { isEmptyState, isStateFile, listKitPaths, parseState } from "./files";
+
+/**
+ * Needs no environment, whose file may be in the kit, except for a path outside the working folder.
+ * @returns one line for each file
+ */
+export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () => Environment, now: Date): string[] {
+  const files = [...kit.files].map(([path, content]) => ({ path, content, found: compare(path, content) }));
+  const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
+  if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
+
+  const stamp = now.toISOString().replace(/[-:]|\.\d+/g, "");
+  // Those outside come last: the environment, which is complete by then, must name them.
+  files.sort((a, b) => Number(isAbsolute(a.path)) - Number(isAbsolute(b.path)));
+  return files.map(({ path, content, found }) => {
+    if (found === "same") return `unchanged  ${path}`;
+    if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
+    if (isAbsolute(path)) requireNamedPath(path, environment);
+    if (found === "absent") {
+      writePrivately(path, content);
+      return `written    ${path}`;
+    }
+    const former = `${path}.before-kit-${stamp}`;
+    copyFileSync(path, former, constants.COPYFILE_EXCL);
+    chmodSync(former, 0o600);
+    writePrivately(path, content);
+    return `replaced   ${path} (${found.differs}); the former is ${former}`;
+  });
+}
+
+function compare(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
+  if (!existsSync(path)) return "absent";
+  const present = readFileSync(path);
+  if (isStateFile(path) && isEmptyState(present)) return "absent";
+  const textOf = (bytes: Buffer): string => decoded(bytes).replaceAll("\r\n", "\n");
+  if (textOf(present) === textOf(content)) return "same";
+  const [here, kept] = [parseState(present), parseState(content)];
+  if (!here || !kept || (here.lineage === kept.lineage && here.serial === kept.serial))
+    return { differs: "differs from the kit's" };
+  if (here.lineage !== kept.lineage) return { differs: "the state of another deployment" };
+  const age = here.serial > kept.serial ? "NEWER" : "older";
+  return { differs: `${age} than the kit's, serial ${here.serial} against ${kept.serial}` };
+}
+
+function requireNamedPath(path: string, environment: () => Environment): void {
+  let why = "the environment does not name it";
+  try {
+    if (listKitPaths(environment()).includes(path)) return;
+  } catch (error) {
+    why = `the environment cannot be loaded (${(error as Error).message.split("\n")[0]})`;
+  }
+  throw new ProblemError(
+    "kit-path-outside",
+    { path },
+    `${path} was not written: it is outside this folder, and ${why}. The kit's files inside this folder are restored.\n` +
+      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/kit.md)`,
+  );
+}
+
+/** By a rename, so that a killed restore leaves no half of a state. */
+export function writePrivately(path: string, content: Uint8Array | string): void {
+  const temporary = `${path}.${process.pid}.tmp`;
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  try {
+    writeFileSync(temporary, content, { mode: 0o600, flag: "wx", flush: true });
+    renameSync(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+}

@@ -1,0 +1,84 @@
+/** The secret store's content, into a kit and back. */
+import { ProblemError } from "../../../contracts/problem";
+import { SECRETS } from "../../../contracts/secrets";
+import type { Environment } from "../../../environments/schema";
+import { UserError } from "../../command/errors";
+import { gvfxFor } from "../../command/invocation";
+import { secretLocation, type SecretStore } from "../../systems/secret-store";
+import { needsOf, stateOf } from "../secrets/state";
+import type { KitSecrets } from "./archive";
+import { conflictError, type OnConflict } from "./conflict";
+
+const PATHS = [...new Set(SECRETS.map(({ path }) => path))].sort();
+
+const readStored = async (store: SecretStore) =>
+  new Map(await Promise.all(PATHS.map(async (path) => [path, await store.read(path)] as const)));
+
+/**
+ * Every field of every path, also those outside the catalog, such as former backup keys.
+ * @returns the secrets, and what the store lacks for the jobs to start
+ * @throws SecretDenied
+ */
+export async function readSecrets(
+  env: Environment,
+  store: SecretStore,
+): Promise<{ readonly secrets: KitSecrets; readonly lacking: readonly string[] }> {
+  const stored = await readStored(store);
+  const state = stateOf(env, stored);
+  const needed = needsOf(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
+  const missing = needed.flatMap(({ secret, state: found }) => (found === "missing" ? secret.field : []));
+  return {
+    secrets: Object.fromEntries([...stored].flatMap(([path, at]) => (at && !at.deleted ? [[path, at.fields]] : []))),
+    lacking: [...new Set(missing), ...[...state.deletedPaths.keys()].map((path) => secretLocation(env, path))],
+  };
+}
+
+/** Safe to repeat. Fields that only the store has stay. @returns lines that name fields, never values */
+export async function restoreSecrets(
+  env: Environment,
+  store: SecretStore,
+  secrets: KitSecrets,
+  onConflict: OnConflict,
+): Promise<string[]> {
+  const unknown = Object.keys(secrets).filter((path) => !PATHS.includes(path));
+  if (unknown.length > 0)
+    throw new UserError(
+      `the kit has secrets in ${unknown.join(", ")}, which this release does not know. Nothing was written.\n` +
+        `Fix: check out the revision that created the kit`,
+    );
+  const stored = await readStored(store);
+  const plans = Object.entries(secrets).map(([path, fields]) => {
+    const before = stored.get(path);
+    const changed = Object.keys(fields).filter((field) => before?.fields[field] !== fields[field]);
+    const different = changed.filter((field) => before?.fields[field]);
+    const written = onConflict === "keep" ? changed.filter((field) => !different.includes(field)) : changed;
+    return { path, fields, before, different, written };
+  });
+  const different = plans.flatMap((plan) => plan.different);
+  if (different.length > 0 && onConflict === "refuse") throw conflictError(different);
+
+  for (const { path, fields, before, written } of plans) {
+    // An empty path is written too: a job's template waits for it.
+    if (written.length === 0 && before && !before.deleted) continue;
+    await store.write(path, Object.fromEntries(written.map((field) => [field, fields[field]])), before);
+    const after = await store.read(path);
+    if (!after || written.some((field) => after.fields[field] !== fields[field]))
+      throw new ProblemError(
+        "kit-secret-not-stored",
+        { path },
+        `${secretLocation(env, path)} does not hold what was just written.\nFix: repeat the command`,
+      );
+  }
+  const written = plans.flatMap((plan) => plan.written);
+  return [
+    written.length > 0 ? `written: ${written.join(", ")}` : "no secret was missing",
+    ...(different.length === 0
+      ? []
+      : onConflict === "keep"
+        ? [`kept, although the kit has other values: ${different.join(", ")}`]
+        : [
+            `replaced, with the former values in the store's history: ${different.join(", ")}`,
+            `Running jobs keep their values until: ${gvfxFor(env.name)} secrets restart <job>`,
+          ]),
+  ];
+}

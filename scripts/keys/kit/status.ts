@@ -1,0 +1,120 @@
+/** Whether the newest recovery kit still matches the platform, by a record on the machine that created or restored it. */
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { readText } from "../../../contracts/text-file";
+import { GUARDIAN_LEDGER } from "../../../contracts/variables";
+import type { Environment } from "../../../environments/schema";
+import { errorMessage } from "../../command/format";
+import { gvfxFor } from "../../command/invocation";
+import { parseJson } from "../../command/json";
+import type { Connection } from "../../systems/connection";
+import type { Kit, KitSecrets } from "./archive";
+import { listLedger } from "./cutover";
+import { isStateFile, parseState, readKitFiles } from "./files";
+import { writePrivately } from "./restore-files";
+import { readSecrets } from "./secrets";
+
+export interface KitStatus {
+  /** unknown: no change was found, but something could not be compared. */
+  readonly state: "current" | "stale" | "missing" | "unknown";
+  readonly createdAt?: string;
+  /** Paths of files, "secrets" or "cutover ledger". */
+  readonly changed: readonly string[];
+  readonly unchecked?: string;
+  /** One line for the operator. */
+  readonly text: string;
+  /** The command that creates a kit; set when it is missing or stale. */
+  readonly fix?: string;
+}
+
+const recordSchema = z.object({
+  createdAt: z.iso.datetime(),
+  files: z.record(z.string(), z.string()),
+  secrets: z.string(),
+  ledger: z.string(),
+});
+type KitRecord = z.infer<typeof recordSchema>;
+
+const recordFile = (environment: string): string => join(".gvfx", environment, "kit.json");
+const sha256 = (content: Buffer | string): string => createHash("sha256").update(content).digest("hex");
+
+/** A state counts by its content: an apply that changes nothing may still raise its serial. */
+function digestFiles(files: Kit["files"]): KitRecord["files"] {
+  return Object.fromEntries(
+    [...files].map(([path, content]) => {
+      const state = isStateFile(path) ? parseState(content) : undefined;
+      return [path, sha256(state ? JSON.stringify([state.lineage, state.resources, state.outputs]) : content)];
+    }),
+  );
+}
+
+/** One digest of all secrets. The generated keys are among them, so it cannot confirm a guess of a weak one. */
+function digestSecrets(secrets: KitSecrets): string {
+  const fields = Object.entries(secrets).flatMap(([path, values]) =>
+    Object.entries(values).map((field) => JSON.stringify([path, ...field])),
+  );
+  return sha256(fields.sort().join());
+}
+
+/** The guardian's own entries are not a reason for a new kit. */
+const digestLedger = (paths: readonly string[]): string =>
+  sha256(
+    paths
+      .filter((path) => !path.startsWith(`${GUARDIAN_LEDGER}/`))
+      .sort()
+      .join(),
+  );
+
+function readRecord(environment: string): KitRecord | undefined {
+  const file = recordFile(environment);
+  return existsSync(file) ? recordSchema.safeParse(parseJson(readText(file))).data : undefined;
+}
+
+/** Records that this kit exists, unless a newer one does. */
+export function recordKit({ environment, createdAt, files, secrets, cutover }: Kit): void {
+  if ((readRecord(environment)?.createdAt ?? "") > createdAt) return;
+  const record: KitRecord = {
+    createdAt,
+    files: digestFiles(files),
+    secrets: digestSecrets(secrets),
+    ledger: digestLedger(Object.keys(cutover.ledger)),
+  };
+  writePrivately(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`);
+}
+
+export const createKitCommand = ({ name }: Pick<Environment, "name">): string => `${gvfxFor(name)} kit create FILE`;
+
+/** Never throws: what cannot be read is reported as unchecked. */
+export async function readKitStatus(connection: Connection): Promise<KitStatus> {
+  const { env } = connection;
+  const unchecked: string[] = [];
+  const attempt = <T>(what: string, read: () => Promise<T> | T): Promise<T | undefined> =>
+    (async () => read())().catch(
+      (error: unknown) => void unchecked.push(`${what} (${errorMessage(error).split("\n")[0]})`),
+    );
+  const record = await attempt("its record", () => readRecord(env.name));
+  const fix = createKitCommand(env);
+  if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
+
+  const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([
+    attempt("files", () => digestFiles(readKitFiles(env))),
+    attempt("secrets", async () =>
+      digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets),
+    ),
+    attempt("cutover ledger", async () => digestLedger(await listLedger(connection))),
+  ]);
+  const changed = [
+    ...Object.keys({ ...record.files, ...files }).filter((path) => files[path] !== record.files[path]),
+    ...(secrets === record.secrets ? [] : ["secrets"]),
+    ...(ledger === record.ledger ? [] : ["cutover ledger"]),
+  ];
+  const { createdAt } = record;
+  const created = `created ${createdAt.slice(0, 16).replace("T", " ")} UTC`;
+  const found = { createdAt, changed, ...(unchecked.length > 0 && { unchecked: unchecked.sort().join("; ") }) };
+  if (changed.length > 0)
+    return { ...found, state: "stale", text: `stale: ${created}; changed since: ${changed.join(", ")}`, fix };
+  if (found.unchecked) return { ...found, state: "unknown", text: `${created}; not compared: ${found.unchecked}` };
+  return { ...found, state: "current", text: `current, ${created}` };
+}
