@@ -28,8 +28,8 @@ const begin = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /** The marks are read before the snapshots, so that the base backup which a stream names is among them. */
-const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*/; do
-  base=$(cat "$folder${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder${STREAM_FILES.mark}") || continue
+const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
+  base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue
   printf 'live %s %s %s %s\\n' "$(basename "$folder")" "$base" "$(du -sk "$folder" 2>/dev/null | cut -f 1)" "$mark"
 done`;
 
