@@ -61,12 +61,13 @@ export class Supervisor {
     const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readValue(streamsFolder, "broken") ?? "") ?? [];
     const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken };
     const stream = currentStream(streamsFolder);
-    if (!stream) return { ...common, problem: "no stream has begun: see the log of the task wal" };
+    const receiverProblem = readValue(streamsFolder, "problem");
+    if (!stream) return { ...common, problem: receiverProblem ?? "no stream has begun: see the log of the task wal" };
     const time = parsed(readValue(stream.folder, "mark.json") ?? "")?.time;
     const until = Number.isNaN(Date.parse(time)) ? undefined : time;
     const ended = readValue(stream.folder, "ended");
     const stalled = (/** @type {string | undefined} */ at) => !(now - Date.parse(at ?? "") <= STALLED_MS);
-    let problem = ended === undefined ? this.runtime.mirrorProblem() : `the stream has ended: ${ended}`;
+    let problem = receiverProblem ?? (ended === undefined ? this.runtime.mirrorProblem() : `the stream has ended: ${ended}`);
     if (stalled(until)) problem ??= stalled(readValue(stream.folder, "objects-until")) ? "objects are still being downloaded: see the log of the task mirror" : "WAL is not being received: see the log of the task wal";
     return { ...common, stream: stream.id, until, base: readValue(stream.folder, "base"), problem };
   }

@@ -1,0 +1,260 @@
+/** The task `mirror` as the job starts it, with a real MinIO and the backup's own policy. Nomad is down throughout. */
+import { spawn, type ChildProcess } from "node:child_process";
+import { createHash, randomBytes, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { MARKER_BUCKET } from "../../../constructs/jobs/objectstore";
+import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
+import { CURRENT_STREAM_FILE, mirroredObjectSchema, STREAM_FILES } from "../../../contracts/backup-stream";
+import { CONVEX_BUCKETS } from "../../../contracts/services";
+import { SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events.mjs";
+import type { MirrorSettings } from "../../../runtime/backup/mirror-settings.mjs";
+import { eventually } from "../../jobs/nomad-agent";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { BUN } from "../convex/double-process";
+import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
+
+const { S3_STORAGE_FILES_BUCKET: FILES, S3_STORAGE_MODULES_BUCKET: MODULES } = CONVEX_BUCKETS;
+const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
+
+/** The network between the mirror and MinIO. It records requests, and can lose connections without a reset. */
+class Link {
+  requests: string[] = [];
+  connections = 0;
+  /** A connection goes silent once it has carried a request that matches. */
+  hangAfter: RegExp | undefined;
+  private readonly sockets: Socket[] = [];
+  private server: Server | undefined;
+
+  async open(target: string): Promise<string> {
+    this.server = createServer((near) => {
+      const far = connect(Number(new URL(target).port), "127.0.0.1");
+      this.connections += 1;
+      this.sockets.push(near, far);
+      near.on("data", (chunk) => {
+        const [request] = /^(GET|PUT) \S+/.exec(chunk.toString("latin1")) ?? [];
+        if (request) this.requests.push(request);
+        if (request && this.hangAfter?.test(request)) far.unpipe(near);
+      });
+      near.pipe(far).pipe(near);
+      for (const socket of [near, far]) socket.on("error", () => [near.destroy(), far.destroy()]);
+    }).listen(0, "127.0.0.1");
+    await once(this.server, "listening");
+    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  silence(): void {
+    for (const socket of this.sockets) socket.unpipe();
+  }
+
+  close(): void {
+    for (const socket of this.sockets) socket.destroy();
+    this.server?.close();
+  }
+}
+
+class Stage {
+  readonly minio = new MinioServer(SHORTEST_QUEUE);
+  readonly link = new Link();
+  readonly root = mkdtempSync(join(tmpdir(), "gvfx-mirror-"));
+  /** SHA-256 by `bucket/key` of what the current stream must hold. */
+  written: Record<string, string> = {};
+  output = "";
+  folder = "";
+  program: ChildProcess | undefined;
+  private objectstore = "";
+
+  constructor(private readonly runtime: string) {}
+
+  async create(): Promise<void> {
+    await this.minio.create();
+    this.objectstore = await this.link.open(this.minio.url);
+    this.beginStream("a");
+    this.start();
+  }
+
+  beginStream(id: string): void {
+    this.folder = join(this.root, id);
+    mkdirSync(this.folder);
+    writeFileSync(join(this.folder, STREAM_FILES.identity), "{}");
+    writeFileSync(join(this.root, CURRENT_STREAM_FILE), `${id}\n`);
+  }
+
+  start(reserveBytes = 0): void {
+    const closed = "http://127.0.0.1:1";
+    const settings: MirrorSettings = {
+      environment: "test",
+      namespace: "gvfx",
+      buckets: Object.values(CONVEX_BUCKETS),
+      objectstore: this.objectstore,
+      markerBucket: MARKER_BUCKET,
+      streamsFolder: this.root,
+      reserveBytes,
+      maxLagMs: 120_000,
+      statusVariable: "gvfx/backup/stream",
+      backupJob: "gvfx-backup",
+      dataJobs: [],
+      alerts: { destination: closed },
+    };
+    const file = join(this.root, "settings.json");
+    writeFileSync(file, JSON.stringify(settings));
+    const { BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET } = MINIO_KEYS;
+    this.program = spawn(this.runtime, [bundleFile(join(__dirname, "../../.."), "backup"), "mirror", file], {
+      env: { PATH: process.env.PATH, NOMAD_ADDR: closed, NOMAD_TOKEN: "x", BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET },
+    });
+    for (const stream of [this.program.stdout!, this.program.stderr!])
+      stream.setEncoding("utf8").on("data", (text: string) => (this.output += text));
+  }
+
+  async stop(): Promise<void> {
+    if (this.program?.kill("SIGKILL")) await once(this.program, "exit");
+  }
+
+  async remove(): Promise<void> {
+    await this.stop();
+    this.link.close();
+    await this.minio.remove();
+    rmSync(this.root, { recursive: true, force: true });
+  }
+
+  async put(key: string, body: string | Buffer = randomUUID(), headers: Record<string, string> = {}): Promise<void> {
+    await this.minio.write("PUT", `${FILES}/${encodeURIComponent(key).replaceAll("%2F", "/")}`, { body, headers });
+    this.written[`${FILES}/${key}`] = sha256(body);
+  }
+
+  until(): number {
+    const file = join(this.folder, STREAM_FILES.objectsUntil);
+    return existsSync(file) ? Date.parse(readFileSync(file, "utf8").trim()) : 0;
+  }
+
+  /** The promise of `objects-until`: when it passes this moment, every write so far is in the folder, once. */
+  async expectComplete(): Promise<void> {
+    const now = Date.now();
+    await eventually("objects-until", () => this.until() > now).catch(() => expect(this.output).toBe("advancing"));
+    const objects = join(this.folder, STREAM_FILES.objects);
+    const held = readdirSync(objects)
+      .filter((name) => name.endsWith(".json"))
+      .map((name) => {
+        const object = mirroredObjectSchema.parse(JSON.parse(readFileSync(join(objects, name), "utf8")));
+        expect(sha256(readFileSync(join(objects, name.replace(".json", ""))))).toBe(object.sha256);
+        return [`${object.bucket}/${object.key}`, object.sha256];
+      });
+    expect(held.sort()).toEqual(Object.entries(this.written).sort());
+  }
+}
+
+const missing = (runtime: string) => ["minio", "mc", runtime].find((program) => !isInstalled(program));
+
+for (const [name, runtime] of [
+  ["Node", process.execPath],
+  ["Bun", BUN],
+])
+  describeUnless(missing(runtime) && `${missing(runtime)} not found`, `the mirror on ${name}`, () => {
+    let stage: Stage;
+    beforeAll(async () => {
+      stage = new Stage(runtime);
+      await stage.create();
+      await stage.expectComplete();
+    });
+    afterAll(() => stage.remove());
+
+    test("mirrors uploads, copies and multipart uploads without listing, over the connections that it has", async () => {
+      const { minio, link } = stage;
+      link.requests = [];
+      await stage.put("a b+c%20/ü&?.bin", randomBytes(3 * 2 ** 20));
+      await stage.put("empty", "");
+      await stage.put("encoded", "not really gzip", { "content-encoding": "gzip" });
+      await stage.put("source");
+      await minio.write("PUT", `${MODULES}/copy`, { headers: { "x-amz-copy-source": `/${FILES}/source` } });
+      stage.written[`${MODULES}/copy`] = stage.written[`${FILES}/source`];
+      await minio.write("DELETE", `${FILES}/source`);
+      const [, id] = /<UploadId>(.*?)</.exec((await minio.write("POST", `${FILES}/parts?uploads`)).text)!;
+      const { headers } = await minio.write("PUT", `${FILES}/parts?partNumber=1&uploadId=${id}`, { body: "part" });
+      await minio.write("POST", `${FILES}/parts?uploadId=${id}`, {
+        body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part></CompleteMultipartUpload>`,
+      });
+      stage.written[`${FILES}/parts`] = sha256("part");
+      await stage.expectComplete();
+      expect(link.requests.filter((request) => request.includes("versions="))).toEqual([]);
+      expect(link.requests.filter((request) => request.includes("versionId="))).toHaveLength(6);
+
+      link.requests = [];
+      link.connections = 0;
+      await stage.expectComplete();
+      expect([new Set(link.requests), link.connections]).toEqual([new Set([`PUT /${MARKER_BUCKET}/marker`]), 0]);
+    });
+
+    // Failures take seconds each, so one runtime takes them: production's, where it is installed.
+    if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
+
+    test("its key writes nowhere but to the marker's bucket", async () => {
+      const { backup, url } = stage.minio;
+      for (const method of ["PUT", "DELETE"])
+        expect((await backup.fetch(`${url}/${FILES}/empty`, { method })).status).toBe(403);
+    });
+
+    test("after a restart of MinIO, downloads only what it missed, deleted objects included", async () => {
+      stage.program!.kill("SIGSTOP");
+      await stage.minio.kill();
+      await stage.minio.start();
+      await eventually("Convex's key", () => stage.put("missed").then(() => true));
+      await stage.minio.write("DELETE", `${FILES}/missed`);
+      stage.link.requests = [];
+      stage.program!.kill("SIGCONT");
+      await stage.expectComplete();
+      expect(stage.link.requests.filter((request) => request.includes("versionId="))).toEqual([
+        expect.stringContaining("/missed?"),
+      ]);
+    });
+
+    test("lists the buckets after a burst that it was too slow for", async () => {
+      stage.program!.kill("SIGSTOP");
+      for (let n = 0; n < SHORTEST_QUEUE; n += 1) await stage.put(`burst/${n}`);
+      stage.link.requests = [];
+      stage.program!.kill("SIGCONT");
+      await stage.expectComplete();
+      expect(stage.link.requests).toContainEqual(expect.stringContaining("versions="));
+    });
+
+    test("leaves a hung download for a new stream, whose predecessor is deleted meanwhile", async () => {
+      stage.link.hangAfter = /\/hung\?/;
+      await stage.put("hung");
+      const written = Date.now();
+      await eventually("the download", () => stage.link.requests.some((request) => request.includes("/hung?")));
+      expect(stage.until()).toBeLessThanOrEqual(written);
+      stage.link.hangAfter = undefined;
+      const old = stage.folder;
+      stage.beginStream("b");
+      rmSync(old, { recursive: true });
+      await eventually("the new stream", () => stage.until() > 0);
+      const mirrored = readdirSync(join(stage.folder, STREAM_FILES.objects)).filter((file) => file.endsWith(".json"));
+      // Objects older than the listing's margin belong to the base backup alone.
+      const keys = mirrored.map((file) => JSON.parse(readFileSync(join(stage.folder, "objects", file), "utf8")));
+      const kept = new Set(keys.map(({ bucket, key }) => `${bucket}/${key}`));
+      expect([kept.has(`${FILES}/hung`), existsSync(old)]).toEqual([true, false]);
+      stage.written = Object.fromEntries(Object.entries(stage.written).filter(([path]) => kept.has(path)));
+    });
+
+    test("does not advance while an object would eat into the disk's reserve", async () => {
+      await stage.stop();
+      const until = stage.until();
+      await stage.put("no-room");
+      stage.start(Number.MAX_SAFE_INTEGER);
+      await eventually("the refusal", () => stage.output.includes("there is no room"));
+      await sleep(200);
+      expect(stage.until()).toBe(until);
+      await stage.stop();
+      stage.start();
+      await stage.expectComplete();
+    });
+
+    test("reconnects when its connections go silent", async () => {
+      stage.link.silence();
+      await stage.put("unannounced");
+      await stage.expectComplete();
+    });
+  });

@@ -1,0 +1,113 @@
+/** When a batch of MinIO's events counts as complete, and from when on a stream's folder may lack objects. */
+import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { STREAM_FILES } from "../../../contracts/backup-stream";
+import { Batcher, LARGEST_BATCH, SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events.mjs";
+import { MirrorFolder } from "../../../runtime/backup/mirror-folder.mjs";
+
+/** The data node's clock when the mirror's is at 0. */
+const EPOCH = Date.parse("2026-01-01T00:00:00Z");
+const LATENCY_MS = 10;
+
+/** A double of MinIO's event, with the fields that the mirror reads. */
+function event(bucket: string, at: number, eTag = "0") {
+  const sequencer = (BigInt(EPOCH + at) * 1_000_000n + 999_999n).toString(16).toUpperCase();
+  const object = { key: "key", size: 3, eTag, versionId: "v", sequencer };
+  return { eventTime: new Date(EPOCH + at).toISOString(), s3: { bucket: { name: bucket }, object } };
+}
+
+describe("a batch", () => {
+  let batcher: Batcher;
+  beforeEach(() => void (batcher = new Batcher({ buckets: ["files"], markerBucket: "marker" })));
+
+  function cut(sentAt: number, arrivedAt = sentAt + 2 * LATENCY_MS) {
+    batcher.expect("mine", sentAt);
+    return batcher.add(event("marker", sentAt + LATENCY_MS, "mine"), arrivedAt);
+  }
+  function publish(count: number, published: (n: number) => number, arrived: (n: number) => number) {
+    for (let n = 0; n < count; n += 1) batcher.add(event("files", published(n)), arrived(n));
+  }
+
+  test("ends at its own marker, with the marker's time and the versions in mirrored buckets", () => {
+    batcher.expect("mine", 0);
+    for (const other of [event("files", 1, "mine"), event("elsewhere", 2), event("marker", 3, "another mirror's")])
+      expect(batcher.add(other, 5)).toBeUndefined();
+    expect(cut(1_000)).toEqual({
+      until: EPOCH + 1_010,
+      complete: true,
+      versions: [{ bucket: "files", key: "key", versionId: "v", modified: EPOCH + 1, size: 3 }],
+    });
+    expect(cut(2_000)?.versions).toEqual([]);
+  });
+
+  test("is complete at 200 objects a second that arrive promptly", () => {
+    publish(
+      200,
+      (n) => n * 5,
+      (n) => n * 5 + LATENCY_MS,
+    );
+    expect(cut(1_000)?.complete).toBe(true);
+  });
+
+  test.each([
+    [SHORTEST_QUEUE - 1, true],
+    [SHORTEST_QUEUE, false],
+  ])("with %i events under way at once, complete is %s", (count, complete) => {
+    publish(
+      count,
+      (n) => n,
+      () => 500,
+    );
+    expect(cut(1_000)?.complete).toBe(complete);
+    expect(cut(2_000)?.complete).toBe(true);
+  });
+
+  test("is incomplete when the queue filled up across the marker before", () => {
+    publish(
+      SHORTEST_QUEUE - 2,
+      (n) => n,
+      () => 500,
+    );
+    expect(cut(100, 500)?.complete).toBe(true);
+    publish(
+      1,
+      () => 200,
+      () => 500,
+    );
+    expect(cut(1_100)?.complete).toBe(false);
+  });
+
+  test("is incomplete when it outgrew its memory", () => {
+    publish(
+      LARGEST_BATCH + 1,
+      (n) => n * 5,
+      (n) => n * 5 + LATENCY_MS,
+    );
+    const batch = cut(LARGEST_BATCH * 6);
+    expect([batch?.complete, batch?.versions.length]).toEqual([false, LARGEST_BATCH]);
+  });
+});
+
+describe("objects may be missing", () => {
+  let path: string;
+  let folder: MirrorFolder;
+  beforeEach(() => {
+    path = mkdtempSync(join(tmpdir(), "gvfx-stream-"));
+    const anHourAgo = Date.now() / 1000 - 3_600;
+    writeFileSync(join(path, STREAM_FILES.identity), "{}");
+    utimesSync(join(path, STREAM_FILES.identity), anHourAgo, anHourAgo);
+    folder = new MirrorFolder(path, 0);
+  });
+  afterEach(() => rmSync(path, { recursive: true }));
+
+  test.each([undefined, "", "damaged"])("since the stream began, if objects-until is %j", (text) => {
+    if (text !== undefined) writeFileSync(join(path, STREAM_FILES.objectsUntil), text);
+    expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
+  });
+
+  test("since objects-until, or since now if the data node's clock was set back", async () => {
+    await folder.advance(EPOCH);
+    expect([folder.missingSince(EPOCH + 5), folder.missingSince(EPOCH - 5)]).toEqual([EPOCH, EPOCH - 5]);
+  });
+});

@@ -1,0 +1,213 @@
+/** What the stream's supervisor publishes, pages and starts, against a double of Nomad and of the alert destination. */
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import {
+  CURRENT_STREAM_FILE,
+  STREAM_FILES,
+  STREAM_REPORT_SECONDS,
+  STREAM_STATUS_VARIABLE,
+  type StreamStatus,
+} from "../../../contracts/backup-stream";
+import { Supervisor } from "../../../runtime/backup/supervisor.mjs";
+
+const START = Date.parse("2026-01-01T00:00:00Z");
+const job = (ID: string, Status = "running", ParentID = "") => ({ ID, ParentID, Status, Stop: false });
+
+let server: Server;
+let root: string;
+let seconds: number;
+let supervisor: Supervisor;
+let mirrorProblem: string | undefined;
+let world: {
+  down: "nomad" | "alerts" | undefined;
+  jobs: ReturnType<typeof job>[];
+  published: StreamStatus[];
+  alerts: string[];
+  /** When runs were forced. */
+  forced: number[];
+};
+
+const now = () => START + seconds * 1000;
+const iso = () => new Date(now()).toISOString();
+const write = (name: string, content: string) => writeFileSync(join(root, name), `${content}\n`);
+const mark = () => write(`a/${STREAM_FILES.mark}`, JSON.stringify({ time: iso(), lsn: "0/1" }));
+
+function restart(): void {
+  const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  supervisor = new Supervisor(
+    {
+      environment: "test",
+      namespace: "gvfx",
+      buckets: [],
+      objectstore: address,
+      markerBucket: "marker",
+      streamsFolder: root,
+      reserveBytes: 0,
+      maxLagMs: 120_000,
+      statusVariable: STREAM_STATUS_VARIABLE,
+      backupJob: "gvfx-backup",
+      dataJobs: ["gvfx-postgres"],
+      alerts: { destination: `${address}/alerts` },
+    },
+    { nomad: { address, token: "token" }, alertSecrets: {} },
+    { now, log: () => {}, mirrorProblem: () => mirrorProblem },
+  );
+}
+
+/** Calls `tick` every `step` seconds up to `end`. */
+async function until(end: number, step: number, tick: () => Promise<void>): Promise<void> {
+  for (; seconds + step <= end; await tick()) seconds += step;
+}
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), "gvfx-streams-"));
+  mkdirSync(join(root, "a"));
+  write(CURRENT_STREAM_FILE, "a");
+  seconds = 0;
+  mirrorProblem = undefined;
+  const jobs = [job("gvfx-backup"), job("gvfx-backup-stream"), job("gvfx-postgres")];
+  world = { down: undefined, jobs, published: [], alerts: [], forced: [] };
+  server = createServer(async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url!, "http://double");
+    const body = await text(request);
+    if (world.down === (pathname === "/alerts" ? "alerts" : "nomad")) response.statusCode = 503;
+    else if (pathname === "/alerts") world.alerts.push(JSON.parse(body).severity);
+    else if (pathname === `/v1/var/${STREAM_STATUS_VARIABLE}`) world.published.push(JSON.parse(body).Items);
+    else if (pathname === "/v1/job/gvfx-backup/periodic/force") world.forced.push(seconds);
+    else response.write(JSON.stringify(world.jobs.filter(({ ID }) => ID.startsWith(searchParams.get("prefix")!))));
+    response.end();
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  restart();
+});
+afterEach(() => {
+  server.close();
+  rmSync(root, { recursive: true });
+});
+
+describe("the status", () => {
+  test("is published on schedule, and at once for the first mark and the base", async () => {
+    await supervisor.publish();
+    await until(2 + STREAM_REPORT_SECONDS, 1, () => {
+      mark();
+      if (seconds === 2) write(`a/${STREAM_FILES.base}`, "run");
+      return supervisor.publish();
+    });
+    const times = world.published.map(({ reportedAt }) => (Date.parse(reportedAt!) - START) / 1000);
+    expect(times).toEqual([0, 1, 2, 2 + STREAM_REPORT_SECONDS]);
+    expect(world.published.at(-1)).toEqual({ reportedAt: iso(), stream: "a", until: iso(), base: "run" });
+  });
+
+  test("says why the mark does not advance", () => {
+    mark();
+    seconds = 30;
+    expect(supervisor.status().problem).toContain("task mirror");
+    write(`a/${STREAM_FILES.objectsUntil}`, iso());
+    expect(supervisor.status().problem).toContain("task wal");
+    mirrorProblem = "no room";
+    expect(supervisor.status().problem).toBe("no room");
+    write(`a/${STREAM_FILES.ended}`, "the slot is lost");
+    expect(supervisor.status().problem).toContain("the slot is lost");
+    rmSync(join(root, CURRENT_STREAM_FILE));
+    expect(supervisor.status()).toEqual({ reportedAt: iso(), problem: expect.stringContaining("no stream") });
+    write("problem", "Postgres is unreachable");
+    expect(supervisor.status().problem).toBe("Postgres is unreachable");
+  });
+});
+
+describe("a broken chain", () => {
+  test("pages once per break, across failed deliveries and restarts, without Nomad", async () => {
+    write("broken", `${iso()} the slot is lost`);
+    world.down = "alerts";
+    await expect(supervisor.alertBreak()).rejects.toThrow("503");
+    world.down = "nomad";
+    for (let process = 0; process < 2; process += 1) {
+      restart();
+      await supervisor.alertBreak();
+      await supervisor.alertBreak();
+    }
+    expect(world.alerts).toEqual(["critical"]);
+    expect(supervisor.status()).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
+    seconds = 60;
+    write("broken", `${iso()} the slot is lost`);
+    await supervisor.alertBreak();
+    expect(world.alerts).toEqual(["critical", "critical"]);
+  });
+
+  test("is not a stream that ended as expected", async () => {
+    write(`a/${STREAM_FILES.ended}`, "restored");
+    await supervisor.alertBreak();
+    expect(world.alerts).toEqual([]);
+  });
+});
+
+describe("the lag", () => {
+  const tick = () => supervisor.alertLag();
+
+  test.each([undefined, "nomad"] as const)("pages once above maxLag, and once it is over (down: %s)", async (down) => {
+    world.down = down;
+    mark();
+    await until(120, 20, tick);
+    expect(world.alerts).toEqual([]);
+    await until(200, 20, tick);
+    restart();
+    await until(400, 20, tick);
+    expect(world.alerts).toEqual(["critical"]);
+    await until(440, 20, () => (mark(), tick()));
+    expect(world.alerts).toEqual(["critical", "info"]);
+  });
+
+  test("counts from the end of the data plane's downtime, also for a stream without a mark", async () => {
+    world.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
+    await until(600, 20, tick);
+    world.jobs[2] = job("gvfx-postgres");
+    await until(720, 20, tick);
+    expect(world.alerts).toEqual([]);
+    await until(740, 20, tick);
+    expect(world.alerts).toEqual(["critical"]);
+  });
+});
+
+describe("a base backup", () => {
+  const tick = () => (mark(), supervisor.ensureBase());
+
+  test("is forced once there is a mark, with backoff while runs leave no base", async () => {
+    await supervisor.ensureBase();
+    await until(480, 30, tick);
+    expect(world.forced).toEqual([30, 90, 210, 450]);
+    write(`a/${STREAM_FILES.base}`, "run");
+    await until(1_200, 120, tick);
+    expect(world.forced).toHaveLength(4);
+    rmSync(join(root, "a", STREAM_FILES.base));
+    await tick();
+    expect(world.forced).toHaveLength(5);
+  });
+
+  test.each(["pending", "running"])("is not forced while a run is %s", async (status) => {
+    world.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
+    await until(60, 30, tick);
+    world.jobs[3].Status = "dead";
+    await until(90, 30, tick);
+    expect(world.forced).toEqual([90]);
+  });
+
+  test("is not forced for a stream that has ended", async () => {
+    write(`a/${STREAM_FILES.ended}`, "the disk is full");
+    await tick();
+    expect(world.forced).toEqual([]);
+  });
+
+  test("is not forced when the runs cannot be listed, or the job is stopped", async () => {
+    world.down = "nomad";
+    await expect(tick()).rejects.toThrow("503");
+    world.down = undefined;
+    world.jobs[0].Stop = true;
+    await tick();
+    expect(world.forced).toEqual([]);
+  });
+});
