@@ -49,7 +49,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
   test("every panel has something to draw", async () => {
     const panels = screen(environment).sections.flatMap((section) => section.panels);
     // The doubles keep their orders at the exchange's, and the first backup may take ten minutes to come.
-    const later = ["Orders in ten minutes", "Age of the newest backup"];
+    const later = ["Orders in ten minutes", "Age of the newest backup", "Lag of the continuous backup"];
     const drawn = panels.filter(({ title }) => !later.includes(title));
     await eventually(60, async () => {
       const lines = await Promise.all(

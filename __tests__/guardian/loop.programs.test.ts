@@ -93,6 +93,7 @@ class Stage {
         resolveAfterMs: 200,
       },
       backup: { variable: "gvfx/backup/status", lateAfterMs: 1_000, copies: false },
+      backupStream: { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000 },
       systemJobs: {
         ids: ["gvfx-gateway"],
         lookIntervalMs: 50,

@@ -1,6 +1,7 @@
 /** The guardian's modules, loaded into this process; they are ECMAScript modules, which jest's own loader does not take. */
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
+import type { StreamWatch } from "../../runtime/guardian/backup-stream.mjs";
 import { buildSync } from "esbuild";
 
 export type Verdict = "pass" | "fail" | "inconclusive";
@@ -114,6 +115,7 @@ interface Program {
     runtime: { now: () => number; log: (level: string, message: string) => void },
     alert: (severity: string, summary: string, facts: Record<string, string>) => void,
   ) => { look(): Promise<void>; gauges(): Record<string, number> };
+  StreamWatch: typeof StreamWatch;
   SystemJobs: new (
     settings: SystemJobSettings & { namespace: string },
     nomad: { address: string; token: string },
@@ -171,6 +173,7 @@ interface Program {
 export const FOLDER = join(__dirname, "..", "..", "runtime", "guardian");
 const MODULES = [
   "backup",
+  "backup-stream",
   "metrics",
   "verdict",
   "runs",

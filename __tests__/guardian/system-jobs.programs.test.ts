@@ -85,6 +85,17 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([60]);
   });
 
+  test("the backup stream is expected only where its registered job admits it", async () => {
+    const { TaskGroups, Constraints } = renderJob(JOB_BUILDERS.backupStream(environment, pinned));
+    Object.assign(nomad.job!, { TaskGroups, Constraints });
+    nomad.collect(environment.dataPlane.node);
+    await during(MINUTE);
+    expect([seconds(), watch.reading().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
+    nomad.fail("server-2");
+    await during(SECOND);
+    expect(seconds()).toEqual([60]);
+  });
+
   test("planted: an evaluation of a job that is well. An hour of it asks for none", async () => {
     await during(60 * MINUTE);
     expect(seconds()).toEqual([]);

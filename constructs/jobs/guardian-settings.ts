@@ -1,11 +1,13 @@
 /** What the guardian's program is told, as it reads it: milliseconds, since it is plain JavaScript (runtime/guardian). */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import { entriesFor } from "../../contracts/env";
 import type { KvPaths } from "../../contracts/kv";
 import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts.mjs";
+import type { StreamSettings } from "../../runtime/guardian/backup-stream.mjs";
 import type { OutageSettings } from "../../runtime/guardian/observer.mjs";
 import { outageSettings } from "./guardian-outages";
 
@@ -39,6 +41,7 @@ export interface GuardianSettings {
   readonly legacyHealthUrl?: string;
   /** Nomad variable with the backup's outcome, and from when on it is late. */
   readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
+  readonly backupStream: StreamSettings;
   /**
    * Jobs of kind system, and how an allocation of one that has failed is brought back: by evaluating the job. In both
    * modes, since it undoes nothing and moves neither worker nor traffic: it asks Nomad's scheduler to do what the job says
@@ -183,6 +186,11 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       variable: BACKUP_STATUS_VARIABLE,
       lateAfterMs: env.dataPlane.backup.lateAfter.milliseconds,
       copies: env.dataPlane.backup.s3 !== undefined,
+    },
+    backupStream: {
+      job: JOBS.backupStream,
+      variable: STREAM_STATUS_VARIABLE,
+      maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     },
     systemJobs: {
       ...appNodes(env),

@@ -36,7 +36,7 @@ export interface Screen {
 
 export function screen(env: Environment): Screen {
   const asked = questions(env).map(({ name }) => name);
-  const { lateAfter } = env.dataPlane.backup;
+  const { lateAfter, maxLag } = env.dataPlane.backup;
   return {
     environment: env.name,
     marks: [
@@ -134,6 +134,12 @@ export function screen(env: Environment): Screen {
       {
         title: "Data",
         panels: [
+          {
+            title: "Lag of the continuous backup",
+            expr: "max(gvfx_backup_lag_seconds)",
+            unit: "seconds",
+            limit: maxLag.seconds,
+          },
           {
             title: "Age of the newest backup",
             expr: "max(gvfx_backup_age_seconds)",

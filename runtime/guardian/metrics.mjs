@@ -11,6 +11,8 @@ const BACKUP_HELP = {
   size_bytes: "What the newest backup holds",
   duration_seconds: "How long the newest backup took",
   late_after_seconds: "An older backup is an alert",
+  lag_seconds: "Age of the continuous backup's newest recovery point; absent while the stream has no base backup",
+  max_lag_seconds: "A larger lag is an alert",
 };
 
 const VERDICTS = ["pass", "fail", "inconclusive"];

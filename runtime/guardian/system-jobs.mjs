@@ -94,6 +94,7 @@ export class SystemJobs {
     const newest = newestByNode(await this.nomad.allocations(id));
     this.forget(id, newest);
     return (await this.nomad.takingNodes(this.settings.nodes))
+      .filter(({ Name }) => !excludes(job, Name))
       .map(({ ID, Name }) => ({ node: ID, name: Name, allocation: newest.find(({ NodeID }) => NodeID === ID) }))
       .filter(({ allocation }) => !allocation || !lives(allocation));
   }
@@ -169,6 +170,16 @@ export class SystemJobs {
   reading() {
     return { evaluations: Object.fromEntries(this.evaluations), failed: Object.fromEntries(this.failed) };
   }
+}
+
+/**
+ * Goes by the registered job: a deploy of data-plane alone moves the backup stream without a new guardian.
+ * @param {import("./nomad-jobs.mjs").Job} job @param {string} node @returns {boolean} whether a constraint keeps the job off that node
+ */
+function excludes(job, node) {
+  return [job, ...(job.TaskGroups ?? [])]
+    .flatMap(({ Constraints }) => Constraints ?? [])
+    .some(({ LTarget, Operand, RTarget }) => LTarget.includes("node.unique.name") && Operand === "!=" && RTarget === node);
 }
 
 /** @param {Missing} lost */

@@ -2,6 +2,7 @@
 import { Alerts, DeadMan } from "./alerts.mjs";
 import { AutoRollback } from "./auto-rollback.mjs";
 import { BackupWatch } from "./backup.mjs";
+import { StreamWatch } from "./backup-stream.mjs";
 import { Claims } from "./claims.mjs";
 import { resolveUrl } from "./destination.mjs";
 import { GivenUpJobs } from "./given-up.mjs";
@@ -35,6 +36,7 @@ export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailure
  * @property {import("./alerts.mjs").AlertSettings} alerts
  * @property {import("./observer.mjs").OutageSettings} outages
  * @property {import("./backup.mjs").BackupSettings} backup
+ * @property {import("./backup-stream.mjs").StreamSettings} backupStream
  * @property {import("./system-jobs.mjs").SystemJobSettings} systemJobs
  * @property {import("./given-up.mjs").GivenUpSettings} givenUpJobs
  * @property {import("./spread.mjs").SpreadSettings} spread
@@ -77,6 +79,8 @@ export class Watch {
     this.claims = new Claims(runtime.now);
     this.observer = new Observer(settings, access, runtime.now, this.switches, this.claims);
     this.outages = new Outages(this.observer, runtime, notify, this.ledger);
+    const silenceExplained = () => this.claims.inDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
+    this.backupStream = new StreamWatch({ ...settings.backupStream, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("backup", severity, summary, facts), silenceExplained);
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
     this.givenUpJobs = new GivenUpJobs({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("given-up", severity, summary, facts), async () => this.claims.inDowntime());
     this.spread = new Spread({ ...settings.spread, namespace: settings.namespace }, access.nomad, runtime, async () => this.claims.conflict() !== undefined);
@@ -167,6 +171,7 @@ export class Watch {
     this.nextReadAt = now + readIntervalMs;
     // Goes its own way: a Nomad that does not answer must not hold up the judgement of the app.
     void this.backup.look();
+    void this.backupStream.look();
     const windows = { duplicates: triggers.duplicateIngestionRuns.windowMs, failures: triggers.unresolvedConvexWriteFailures.windowMs };
     const { duplicates, failures } = await this.sources.readIngestion(windows, api.fresh);
     this.keep("duplicateIngestionRuns", [duplicates]);
@@ -271,7 +276,7 @@ export class Watch {
       triggers: Object.fromEntries(TRIGGERS.map((name) => [name, { ...(this.judgements[name] ?? none), threshold: this.settings.triggers[name].threshold }])),
       overall: this.verdict(),
       switches: { workerOwner: owner, traffic },
-      backup: this.backup.gauges(),
+      backup: { ...this.backup.gauges(), ...this.backupStream.gauges() },
       systemJobs: this.systemJobs.reading(),
       revivals: this.givenUpJobs.reading(),
       spread: this.spread.reading(),

@@ -79,7 +79,6 @@ test.each<[string, Catalog, [string, number, number][]]>([
 test("both printed ends of a range are inside it", () => {
   const range = (from: string, until: string): string =>
     formatRange({
-      stream: "s1",
       from: new Date(`2026-11-26T00:00:${from}Z`),
       until: new Date(`2026-11-26T00:00:${until}Z`),
     });

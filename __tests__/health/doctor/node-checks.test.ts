@@ -99,7 +99,7 @@ describe("disk space", () => {
       "/var/lib/nomad": "15GiB",
       "/var/lib/consul": "1GiB",
       "/var/lib/docker": "20GiB",
-      "/srv/gvfx": "20GiB",
+      "/srv/gvfx": "24GiB",
     });
     expect(
       Object.fromEntries([...neededSpace(env, otherNode, undefined)].map(([path, size]) => [path, `${size}`])),
@@ -120,11 +120,11 @@ describe("disk space", () => {
   test("paths on one disk need their sum", () => {
     const shared = (free: number) =>
       facts({ disks: [...needed.keys()].map((path) => disk(path, free, "/dev/sda1 on /")) });
-    expect(verdict(spaceOutcome(env, dataNode, shared(56)))).toBe("pass");
-    expect(spaceOutcome(env, dataNode, shared(55.9))).toMatchObject({
+    expect(verdict(spaceOutcome(env, dataNode, shared(60)))).toBe("pass");
+    expect(spaceOutcome(env, dataNode, shared(59.9))).toMatchObject({
       verdict: "fail",
       detail:
-        "55.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 56.0 GiB (/dev/sda1 on /)",
+        "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60.0 GiB (/dev/sda1 on /)",
     });
   });
 

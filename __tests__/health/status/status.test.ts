@@ -63,11 +63,22 @@ const certificate: End = {
   renewWithin: Duration.days(30),
   help: "gvfx rotate certificates",
 };
+const recovery = {
+  continuousBackup: {
+    value: {
+      state: "streaming",
+      range: { from: before(Duration.days(7)), until: before(Duration.seconds(8)) },
+      lagSeconds: 2.4,
+    },
+  },
+  kit: { state: "current", changed: [], text: "current, created 2026-12-20 09:00 UTC" },
+} as const;
 const status = (
   change: Partial<PlatformSeen> = {},
   moments: Partial<Parameters<typeof assembled>[4]> = {},
 ): PlatformStatus =>
   assembled("production", { ...platform, ...change }, help, NOW, {
+    ...recovery,
     backup: { value: [backup] },
     feeds: { value: [] },
     ends: { value: [certificate] },
@@ -134,6 +145,7 @@ describe("on three existing machines", () => {
   test("neither the text nor the JSON mentions Vault", () => {
     const { vault: _vault, ...withoutVault } = platform;
     const moments = {
+      ...recovery,
       backup: { value: [backup] },
       feeds: { value: [] },
       ends: { value: [certificate] },
@@ -167,6 +179,41 @@ test("what one deploy makes is one problem, and nobody misses a gateway that is 
   expect(status({ nomad, gateways }).problems).toEqual([
     { what: expect.stringContaining("gvfx-gateway, gvfx-api"), help: "npm run gvfx -- deploy" },
   ]);
+});
+
+test("the backup stream is a system job for one of the two app nodes", () => {
+  const id = "gvfx-backup-stream";
+  const job = {
+    id,
+    version: 0,
+    type: "system",
+    stopped: false,
+    periodic: false,
+    groups: [{ name: "stream", count: 1 }],
+  } as const;
+  const running = {
+    ...{
+      id: "0f0e0d0c",
+      jobId: id,
+      version: 0,
+      group: "stream",
+      node: "server-2",
+      createdAt: 1,
+      desired: "run",
+      status: "running",
+    },
+    tasks: [{ name: "wal", state: "running", failed: false, restarts: 0, lastEvent: "Started" }],
+  } as const;
+  const hints = (allocations: JobSeen["allocations"], second: "ready" | "down"): string[] => {
+    const known = "value" in platform.nomad ? platform.nomad.value : undefined!;
+    const nodes = [...known.nodes, { ...known.nodes[0], name: "server-2", status: second }];
+    const expected = { ...platform.expected, nodes: ["server-1", "server-2"] };
+    const { problems } = status({ nomad: { value: { ...known, nodes, jobs: [{ id, job, allocations }] } }, expected });
+    return problems.filter(({ what }) => what.startsWith(id)).map((problem) => problem.help);
+  };
+  expect(hints([running], "ready")).toEqual([]);
+  expect(hints([], "ready")).toEqual([help.evaluation(id)]);
+  expect(hints([], "down")).toEqual([help.job(id)]);
 });
 
 test("planted: a credential that is missing is no problem of the platform, and no proof that it is well", () => {
@@ -260,6 +307,17 @@ describe("the command", () => {
       3,
       status({ lease: leaseWith({ owner: nomadOwns, lease: held, workers: unreachable, unleased: [] }) }),
     ],
+    ["the backup stream's report is refused", 1, status({}, { continuousBackup: { error: "403" } })],
+    [
+      "the backup stream's report was not read",
+      3,
+      status({}, { continuousBackup: { error: "no token", unasked: true } }),
+    ],
+    [
+      "the continuous backup lags",
+      1,
+      status({}, { continuousBackup: { value: { state: "unhealthy", problem: { what: "lag", help: "why" } } } }),
+    ],
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
     ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
   ])("%s: exit status %d", async (_, code, found) => {
@@ -285,6 +343,14 @@ describe("the command", () => {
     } finally {
       await operator.stop();
     }
+  });
+
+  test("a missing recovery kit is a warning with its fix", async () => {
+    const kit = { state: "missing", changed: [], text: "none was created", fix: "gvfx kit create FILE" } as const;
+    expect(await run(status({}, { kit }))).toEqual({
+      status: 0,
+      written: expect.stringMatching(/Warning: none was created\n +Fix: gvfx kit create FILE/),
+    });
   });
 
   test("shows a running claim and its downtime, which is no problem", async () => {

@@ -40,12 +40,12 @@ export function listSpans({ bases, streams }: Catalog): Span[] {
     const cluster = state.source.kind === "live" && newestSnapshot(streams, stream);
     return ofStream
       .filter(({ from }) => own && own.from <= from && from <= until)
-      .map(({ base, run, from }) => ({
+      .map(({ base, from }) => ({
         stream,
         from,
         until,
         base,
-        state: { ...state, base: run, ...(cluster && { cluster }) },
+        state: { ...state, ...(cluster && { cluster }) },
       }));
   });
 }
@@ -70,7 +70,7 @@ export function recoverableRanges(catalog: Catalog): RecoverableRange[] {
 }
 
 /** Rounded inward to whole seconds, so that either end can be pasted into `--to`. */
-export function formatRange({ from, until }: RecoverableRange): string {
+export function formatRange({ from, until }: Pick<RecoverableRange, "from" | "until">): string {
   const rounded = [Math.ceil(+from / 1_000) * 1_000, Math.floor(+until / 1_000) * 1_000];
   return (rounded[0] <= rounded[1] ? rounded : [from, until])
     .map((end) => new Date(end).toISOString().replace(".000Z", "Z"))

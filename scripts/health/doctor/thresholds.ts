@@ -29,10 +29,13 @@ export const NOMAD_DISK = Size.gibibytes(5);
 export const CONSUL_DISK = Size.gibibytes(1);
 /** Two versions of each image while a canary runs, the one with the learning libraries several GiB alone, and images are kept 30 days. */
 export const IMAGE_DISK = Size.gibibytes(20);
-/** Postgres with its write-ahead log, MinIO, and a snapshot import, which needs the data twice for a while. */
+/** Postgres with its write-ahead log, MinIO, and a snapshot import, which needs the data twice for a while. `maxSlotWal` comes on top. */
 export const VOLUME_DISK = Size.gibibytes(20);
-/** The first backup of as much, and weeks of what changes: each backup adds only that. */
-export const BACKUP_DISK = Size.gibibytes(40);
+/**
+ * The first base backup of as much, and weeks of what changes: restic compresses, and each base backup adds only its changed pages.
+ * Twice `maxSlotWal` comes on top: a receiver that catches up writes that much to the stream's folder, and a run stores it.
+ */
+export const BACKUP_DISK = Size.gibibytes(32);
 /** Free inodes: a full table looks like a full disk that has space. */
 export const FREE_INODES = 0.1;
 

@@ -16,7 +16,7 @@ import { historyText } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { claimsText } from "./claims";
 import { platformStatus, type PlatformStatus } from "./status";
-import { alarmText, clusterText, jobsText, momentsText, verdictText } from "./text";
+import { alarmText, clusterText, jobsText, momentsText, recoveryText, verdictText } from "./text";
 
 /** Between two looks of `--watch`: a look takes one to two seconds. */
 const AGAIN_AFTER = Duration.seconds(5);
@@ -39,7 +39,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { told: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "whether all is well: quorum, jobs, the one worker, claims, feeds, backup, certificates; and what helps if not",
+      "whether all is well: quorum, jobs, the one worker, claims, feeds, backups, recovery kit, certificates; and what helps if not",
     )
     .option("--watch", "go on looking until Ctrl-C", false)
     .addOption(
@@ -51,9 +51,10 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
     .addHelpText(
       "after",
       `
-Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs and the newest backup, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, a token that reads secrets (the operator's NOMAD_TOKEN; with Vault, VAULT_TOKEN) the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
+Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs, the recoverable range and the lag, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, a token that reads secrets (the operator's NOMAD_TOKEN; with Vault, VAULT_TOKEN) the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
 Nomad and Consul tokens that are not set come from a local Terraform state.
 Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
+A missing or stale recovery kit is a warning, and does not change the exit status.
 Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when no problem was found but something could not be checked.`,
     )
     .action(
@@ -100,6 +101,7 @@ export function statusText(status: PlatformStatus): string {
     ...clusterText(status, vaultName),
     ...claimsText(status.claims),
     ...jobsText(jobs),
+    ...recoveryText(status.continuousBackup, status.kit),
     ...momentsText(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not asked", ...unasked.map((why) => `  ${why}`)]),
     "",

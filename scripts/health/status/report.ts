@@ -88,7 +88,9 @@ const NOT_DEPLOYED = "not deployed";
 export function jobsOf({ nomad, consul, expected }: PlatformSeen): JobStatus[] {
   if ("error" in nomad) return [];
   const failing = "value" in consul ? consul.value.failingAllocations : new Set<string>();
-  return nomad.value.jobs.map((job) => jobStatus(job, failing, expected.nodes.length));
+  return nomad.value.jobs.map((job) =>
+    jobStatus(job, failing, job.id === JOBS.backupStream ? 1 : expected.nodes.length),
+  );
 }
 
 /** What is not well, each with the command that helps. */
@@ -137,19 +139,27 @@ function together(
  * The guardian evaluates jobs by itself; this helps when it does not run, or is refused.
  * A node that is not well is a problem of its own, and gets its allocation when it is back.
  */
-function jobHelp({ id, kind, dead, allocations }: JobStatus, { nomad }: PlatformSeen, help: CommandHints): string {
+function jobHelp(
+  { id, kind, dead, allocations }: JobStatus,
+  { nomad, expected }: PlatformSeen,
+  help: CommandHints,
+): string {
   const takesWork = (name: string) =>
     "value" in nomad &&
     nomad.value.nodes.some((node) => node.name === name && node.status === "ready" && node.eligible && !node.draining);
+  // The backup stream has one node, which may be the one that is down.
+  const isMissingOn = (name: string): boolean =>
+    id === JOBS.backupStream
+      ? allocations.length === 0 && expected.nodes.every(takesWork)
+      : !allocations.some(({ node }) => node === name);
   // Nomad forgets a failed allocation after a time: then there is none on the node.
-  const lacks = ({ name }: NomadNode): boolean =>
-    dead.includes(name) || (kind === "system" && !allocations.some(({ node }) => node === name));
+  const lacks = ({ name }: NomadNode): boolean => dead.includes(name) || (kind === "system" && isMissingOn(name));
   return "value" in nomad && nomad.value.nodes.some((node) => takesWork(node.name) && lacks(node))
     ? help.evaluation(id)
     : help.job(id);
 }
 
-/** A system job wants one allocation on each node; a periodic or batch job is well while Nomad has it. */
+/** A system job wants one allocation on each of its `nodes`; a periodic or batch job is well while Nomad has it. */
 export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySet<string>, nodes: number): JobStatus {
   const none = { id, desired: 0, running: 0, healthy: 0, allocations: [], dead: [] };
   if (!job) return { ...none, kind: "", problem: NOT_DEPLOYED };

@@ -1,13 +1,15 @@
 /** All that `gvfx status` says of an environment. */
 import { ProblemError } from "../../../contracts/problem";
-import { CLUSTER_PORTS } from "../../../contracts/services";
+import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import { backfillAccess } from "../../data/backfill/backfill-access";
+import { readKitStatus, type KitStatus } from "../../keys/kit/status";
 import { ifCredentialed, type Connection, type CommandHints } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
 import { adminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
 import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
+import { assessContinuousBackup, readBackupReports, type ContinuousBackup } from "./continuous-backup";
 import { lookAtPlatform, seen } from "./look";
 import { backupAge, certificateEnds, certificateName, feedAges } from "./moments";
 import {
@@ -32,6 +34,9 @@ export interface PlatformStatus extends PlatformSeen {
   readonly ages: readonly Age[];
   readonly ends: readonly End[];
   readonly claims: ClaimsSeen["claims"];
+  readonly continuousBackup: Seen<ContinuousBackup>;
+  /** A missing or stale kit is a warning, not a problem: the platform runs without one. */
+  readonly kit: KitStatus;
   readonly problems: readonly Problem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
@@ -44,14 +49,18 @@ export async function platformStatus(connection: Connection): Promise<PlatformSt
   const { env } = connection;
   const help = commandHints(env);
   const sources = platformSources(connection);
-  const [platform, backup, ends, claims] = await Promise.all([
+  const [platform, backup, reports, ends, claims, kit] = await Promise.all([
     lookAtPlatform(sources),
     seen(async () => [await backupAge(env, sources.nomad(), help)]),
+    seen(() => readBackupReports(sources.nomad())),
     seen(() => certificateEnds(env, nomadServers(connection), authority(connection))),
     readClaims(connection),
+    readKitStatus(connection),
   ]);
+  const continuousBackup =
+    "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
   const feeds = await seen(() => feedsOf(connection, platform, help));
-  return assembled(env.name, platform, help, new Date(), { backup, feeds, ends, ...claims });
+  return assembled(env.name, platform, help, new Date(), { backup, continuousBackup, kit, feeds, ends, ...claims });
 }
 
 /** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
@@ -85,6 +94,8 @@ const authority = (connection: Connection): string | undefined =>
 
 interface Moments extends ClaimsSeen {
   readonly backup: Seen<readonly Age[]>;
+  readonly continuousBackup: Seen<ContinuousBackup>;
+  readonly kit: KitStatus;
   readonly feeds: Seen<readonly Age[]>;
   readonly ends: Seen<readonly End[]>;
 }
@@ -95,7 +106,7 @@ export function assembled(
   platform: PlatformSeen,
   help: CommandHints,
   at: Date,
-  { backup, feeds, ends, claims, ledgerError }: Moments,
+  { backup, continuousBackup, kit, feeds, ends, claims, ledgerError }: Moments,
 ): PlatformStatus {
   const jobs = jobsOf(platform);
   const known = <T>(of: Seen<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
@@ -111,6 +122,7 @@ export function assembled(
     platform.lease,
     feeds,
     backup,
+    continuousBackup,
     ends,
     claims,
   ];
@@ -131,10 +143,14 @@ export function assembled(
     ages,
     ends: known(ends),
     claims,
+    continuousBackup,
+    kit,
     problems: [
       ...platformProblems(platform, jobs, help),
       ...claimProblems(claims, help),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
+      ...(nomadAnswers ? failed("continuous backup", continuousBackup, help.job(JOBS.backupStream)) : []),
+      ...("value" in continuousBackup && continuousBackup.value.problem ? [continuousBackup.value.problem] : []),
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
       ...ageProblems(ages, at),

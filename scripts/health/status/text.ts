@@ -1,8 +1,10 @@
 /** A platform's status for people. */
 import { formatTable, pluralize } from "../../command/format";
+import type { KitStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
 import { alarmOf } from "../../worker/text";
-import { span, type Age, type End, type JobStatus, type PlatformSeen, type Problem } from "./report";
+import { continuousBackupRows, type ContinuousBackup } from "./continuous-backup";
+import { span, type Age, type End, type JobStatus, type PlatformSeen, type Problem, type Seen } from "./report";
 
 export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformSeen, vaultName = "Vault"): string[] {
   return [
@@ -77,6 +79,22 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
               )
               .join("; "),
       ]),
+    ]),
+  ];
+}
+
+export function recoveryText(backup: Seen<ContinuousBackup>, kit: KitStatus): string[] {
+  return [
+    "",
+    "Recovery",
+    ...formatTable([
+      ...("value" in backup ? continuousBackupRows(backup.value) : [["recoverable", silence(backup)]]),
+      ...(kit.fix
+        ? [
+            ["recovery kit", `Warning: ${kit.text}`],
+            ["", `Fix: ${kit.fix}`],
+          ]
+        : [["recovery kit", kit.text]]),
     ]),
   ];
 }

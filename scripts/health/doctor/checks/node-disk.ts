@@ -25,11 +25,13 @@ export function neededSpace(
 ): ReadonlyMap<string, Size> {
   const reserved = env.nodes.find(({ name }) => name === node.name)?.reserved.disk ?? Size.gibibytes(0);
   const volumes = volumesRoot(env, node);
+  const { maxSlotWal } = env.dataPlane.backup;
+  const forVolumes = (node.holdsData ? VOLUME_DISK : BACKUP_DISK.plus(maxSlotWal)).plus(maxSlotWal);
   return new Map([
     [env.nomad.dataDir, NOMAD_DISK.plus(reserved)],
     ...(hasExistingConsul(env, node.name) ? [] : ([[env.consul.dataDir, CONSUL_DISK]] as const)),
     ...(dockerRoot ? ([[dockerRoot, IMAGE_DISK]] as const) : []),
-    ...(volumes ? ([[volumes, node.holdsData ? VOLUME_DISK : BACKUP_DISK]] as const) : []),
+    ...(volumes ? ([[volumes, forVolumes]] as const) : []),
   ]);
 }
 

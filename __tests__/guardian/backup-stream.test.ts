@@ -1,0 +1,82 @@
+/** The guardian's watch over the backup stream's report, against a double of Nomad's variables. */
+import { double, NomadVariables, type Double } from "./doubles";
+import { program } from "./program";
+
+const START = Date.parse("2026-01-01T12:00:00Z");
+const SETTINGS = { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000, namespace: "gvfx" };
+const at = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();
+
+let now: number;
+let explained: boolean;
+let nomad: NomadVariables;
+let server: Double;
+let alerts: [second: number, severity: string][];
+let watch: InstanceType<typeof program.StreamWatch>;
+
+beforeEach(async () => {
+  [now, explained, alerts] = [0, false, []];
+  nomad = new NomadVariables();
+  server = await double(nomad.answer);
+  watch = new program.StreamWatch(
+    SETTINGS,
+    { address: server.url, token: "nomad-token" },
+    { now: () => START + now * 1_000, log: () => undefined },
+    (severity) => void alerts.push([now, severity]),
+    () => explained,
+  );
+});
+afterEach(() => server.close());
+
+const report = (reported: number, until: number, more: Record<string, string> = { base: "r1" }): unknown =>
+  nomad.entries.set(SETTINGS.variable, { reportedAt: at(reported), until: at(until), ...more });
+
+async function lookAt(...seconds: number[]): Promise<void> {
+  for (now of seconds) await watch.look();
+}
+
+test("a stale report pages after maxLag, again after an hour, and resolves", async () => {
+  report(10, 8);
+  await lookAt(10, 130, 131, 500, 3_731);
+  report(3_740, 3_738);
+  await lookAt(3_745, 3_760);
+  expect(alerts).toEqual([
+    [131, "critical"],
+    [3_731, "critical"],
+    [3_745, "info"],
+  ]);
+});
+
+test.each([
+  ["never was written", false],
+  ["cannot be read", true],
+])("a report that %s pages too", async (_, outage) => {
+  nomad.outage = outage;
+  await lookAt(0, 120, 121);
+  expect(alerts).toEqual([[121, "critical"]]);
+});
+
+test("a lag in a fresh report is the job's own page", async () => {
+  report(600, 0);
+  await lookAt(605);
+  expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
+});
+
+test("silence during an outage or a declared downtime does not page, and the job gets the whole limit after it", async () => {
+  report(0, 0);
+  explained = true;
+  await lookAt(200, 900);
+  explained = false;
+  await lookAt(910, 1_020, 1_021);
+  expect(alerts).toEqual([[1_021, "critical"]]);
+});
+
+test("the lag is that at the report's time, grows once the report is stale, and needs a base backup", async () => {
+  report(10, 8);
+  await lookAt(30);
+  expect(watch.gauges()).toEqual({ lag_seconds: 2, max_lag_seconds: 120 });
+  await lookAt(108);
+  expect(watch.gauges().lag_seconds).toBe(100);
+  report(110, 108, {});
+  await lookAt(110);
+  expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
+});

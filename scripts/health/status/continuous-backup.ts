@@ -1,0 +1,116 @@
+/** The continuous backup in `gvfx status`: the recoverable range, the lag, and what is wrong with them. */
+import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
+import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from "../../../contracts/backup-stream";
+import { JOBS } from "../../../contracts/services";
+import { Duration } from "../../../contracts/units";
+import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { formatRange } from "../../data/restore/ranges";
+import type { CommandHints } from "../../systems/connection";
+import type { NomadClient } from "../../systems/nomad/client";
+import { span, type PlatformSeen, type Problem } from "./report";
+
+/** Leaves room for a leader election in Nomad, and for this machine's clock. */
+const STALE_AFTER = Duration.seconds(6 * STREAM_REPORT_SECONDS);
+
+export interface BackupReports {
+  readonly runs: BackupStatus;
+  readonly stream: StreamStatus;
+  /** When gvfx-backup-stream was first deployed, if that is known and it has no stream yet. */
+  readonly deployedAt?: Date;
+}
+
+export interface ContinuousBackup {
+  /** starting: a new stream that has no base backup yet, and still has time for it. */
+  readonly state: "streaming" | "starting" | "unhealthy";
+  /** The newest one; `data backups` lists all. Absent until the current stream has a base backup. */
+  readonly range?: { readonly from: Date; readonly until: Date };
+  /** Age of the newest recovery point; absent when there is none. */
+  readonly lagSeconds?: number;
+  /** Set while the backup node is down, so that backups are stored beside the data. */
+  readonly singleNode?: { readonly node: string; readonly offSite: boolean };
+  readonly problem?: Problem;
+}
+
+export async function readBackupReports(nomad: NomadClient): Promise<BackupReports> {
+  const [runs = {}, stream = {}] = await Promise.all(
+    [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE].map((path) => nomad.variable(path)),
+  );
+  return { runs, stream, deployedAt: stream.stream ? undefined : await nomad.createdAt(JOBS.backupStream) };
+}
+
+/** NaN for a missing or invalid time, so that no comparison with it passes. */
+const parseTime = (text: string | undefined): number => Date.parse(text ?? "");
+
+/** The receiver names a stream by the time at which it began. */
+const beganAt = (id: string): number =>
+  parseTime(id.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$|.*/, "$1-$2-$3T$4:$5:$6Z"));
+
+/** Pure. */
+export function assessContinuousBackup(
+  env: Environment,
+  { runs, stream, deployedAt }: BackupReports,
+  { nomad }: Pick<PlatformSeen, "nomad">,
+  help: CommandHints,
+  now: Date,
+): ContinuousBackup {
+  const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
+  const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
+  const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
+  // The mark has moved on since a fresh report, so only its age at that time says something.
+  const markAge = (isFresh ? reportedAt : +now) - until;
+  const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
+  const age = +now - (stream.stream ? beganAt(stream.stream) : (deployedAt?.getTime() ?? NaN));
+  const isNew = !stream.base && age <= maxLag.milliseconds;
+
+  function findProblem(): readonly [what: string, job?: string] | undefined {
+    const why = stream.problem ? ` (${stream.problem})` : "";
+    if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
+    if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
+    // The report keeps the newest break for good, also after a later range has begun.
+    if (!stream.base && stream.brokenAt && !(parseTime(stream.brokenAt) < from))
+      return [
+        `the WAL chain broke at ${stream.brokenAt} (${stream.broken}), and there is no new base backup yet`,
+        JOBS.backup,
+      ];
+    if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`];
+    if (markAge > maxLag.milliseconds)
+      return [`the lag is ${span(markAge)}, and should be at most ${span(maxLag.milliseconds)}${why}`];
+    if (stream.base || age <= lateAfter.milliseconds) return undefined;
+    return [
+      `the stream has had no base backup for over ${span(lateAfter.milliseconds)}, so it cannot be restored`,
+      JOBS.backup,
+    ];
+  }
+
+  const [what, job = JOBS.backupStream] = findProblem() ?? [];
+  const isUp = (node: string): boolean =>
+    "value" in nomad && nomad.value.nodes.some(({ name, status }) => name === node && status === "ready");
+  return {
+    state: what ? "unhealthy" : stream.base ? "streaming" : "starting",
+    ...(stream.base &&
+      runs.stream === stream.stream &&
+      from <= until && { range: { from: new Date(from), until: new Date(until) } }),
+    ...(lags.length > 0 && { lagSeconds: Math.max(0, Math.min(...lags)) / 1_000 }),
+    ...(isUp(env.dataPlane.node) &&
+      !isUp(nodeWithoutData(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
+    ...(what && { problem: { what: `continuous backup: ${what}`, help: help.job(job) } }),
+  };
+}
+
+/** Rows of a table. */
+export function continuousBackupRows({ state, range, lagSeconds, singleNode }: ContinuousBackup): string[][] {
+  const withoutRange =
+    state === "starting"
+      ? "no range yet: a new stream waits for its base backup"
+      : "no current range; `data backups` lists earlier ones";
+  const rows = [
+    ["recoverable", range ? formatRange(range) : withoutRange],
+    ["lag", lagSeconds === undefined ? "no recovery point yet" : span(lagSeconds * 1_000)],
+  ];
+  if (!singleNode) return rows;
+  const copy = singleNode.offSite ? "and copied to S3" : "AND NOWHERE ELSE: set dataPlane.backup.s3";
+  return [
+    ...rows,
+    ["one app node left", `no continuous backup; base backups are stored on ${singleNode.node} ${copy}`],
+  ];
+}
