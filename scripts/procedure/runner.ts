@@ -1,6 +1,7 @@
 /** Runs the steps of every procedure: cutover, data move, restore, rotation and lab. */
 import { Interrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
+import { settleAll } from "../command/settle";
 import type { StepJournal } from "./journal";
 import { withLocks, type Locks, type LockScope } from "./lock-lifetime";
 import type { Reporter } from "./reporter";
@@ -113,12 +114,6 @@ async function runSteps<Result>(
     else if (next !== downtime) await scope.claim?.beginDowntime(next.reason, next.atMost);
     downtime = next;
   }
-}
-
-/** Throws the first error only after every branch has ended, so nothing keeps running without the locks. */
-async function settleAll(branches: readonly Promise<void>[]): Promise<void> {
-  const failed = (await Promise.allSettled(branches)).find((result) => result.status === "rejected");
-  if (failed) throw failed.reason;
 }
 
 /** Not `instanceof`, which fails for an error of another realm. */

@@ -40,17 +40,27 @@ export interface Backup {
   readonly objects: Readonly<Record<string, string>>;
   /** Writes manifests for what is there now. */
   seal(): BackupManifest;
-  /** Stores it as the job does. @returns the snapshot's id */
-  store(repository: string, key: string): string;
+  /** Stores it as the job does. Without tags it is a snapshot as 10bdb83 and 6530c7e wrote them. @returns its id */
+  store(repository: string, key: string, tags?: readonly string[]): string;
 }
 
-/** @param folder that the user postgres may enter */
-export function makeBackup(folder: string): Backup {
+/** The server that was backed up, while it still runs. */
+export interface RunningServer {
+  sql(text: string, database?: string): string;
+  /** Runs pg_receivewal up to the server's position. @returns that position, and the folder with the segments */
+  receiveWal(): { readonly lsn: string; readonly wal: string };
+}
+
+/**
+ * @param folder that the user postgres may enter
+ * @param afterBackup changes the server after its base backup
+ */
+export function makeBackup(folder: string, afterBackup?: (server: RunningServer) => void): Backup {
   const server = join(folder, "server");
   const run = join(folder, "run", "alloc", "data");
   mkdirSync(run, { recursive: true });
   const socket = join(folder, "socket");
-  for (const each of [server, socket, join(folder, "copy")]) {
+  for (const each of [server, socket, join(folder, "copy"), join(folder, "wal")]) {
     mkdirSync(each);
     if (asRoot) execFileSync("chown", ["postgres:postgres", each]);
     chmodSync(each, 0o700);
@@ -60,7 +70,7 @@ export function makeBackup(folder: string): Backup {
     ([key, content], index) =>
       `('file${index}', ${index}, '${JSON.stringify({ internalId: key.split("/")[1], storageKey: key.split("/")[1], sha256: createHash("sha256").update(content).digest("base64"), size: Buffer.byteLength(content), contentType: null })}')`,
   );
-  postgres("initdb", ["--pgdata", server, "--username=postgres", "--auth=trust"]);
+  postgres("initdb", ["--pgdata", server, "--username=postgres", "--auth=trust", "--no-sync"]);
   postgres("pg_ctl", [
     "--pgdata",
     server,
@@ -69,17 +79,16 @@ export function makeBackup(folder: string): Backup {
     "--log",
     join(server, "log"),
     "--options",
-    `-c listen_addresses= -k ${socket}`,
+    `-c listen_addresses= -c fsync=off -c max_connections=200 -k ${socket}`,
     "start",
   ]);
   const to = ["--host", socket, "--username=postgres"];
+  const sql = (text: string, database = "tv_goldviewfx"): string =>
+    postgres("psql", [...to, `--dbname=${database}`, "-qAt", "--set=ON_ERROR_STOP=1"], text).trim();
   try {
     for (const database of ["gvfx", "tv_goldviewfx"]) postgres("createdb", [...to, database]);
-    postgres(
-      "psql",
-      [...to, "--dbname=tv_goldviewfx", "--quiet", "--set=ON_ERROR_STOP=1"],
-      `${SCHEMA}INSERT INTO documents_1 VALUES ${rows.join(", ")};`,
-    );
+    sql(`${SCHEMA}INSERT INTO documents_1 VALUES ${rows.join(", ")};`);
+    sql("SELECT pg_create_physical_replication_slot('stream', true)");
     postgres("pg_basebackup", [
       ...to,
       "--pgdata",
@@ -87,7 +96,17 @@ export function makeBackup(folder: string): Backup {
       "--wal-method=stream",
       "--checkpoint=fast",
       "--manifest-checksums=SHA256",
+      "--no-sync",
     ]);
+    afterBackup?.({
+      sql,
+      receiveWal() {
+        const [lsn, last] = sql("SELECT lsn, lsn - 1 FROM pg_current_wal_flush_lsn() AS lsn").split("|");
+        const wal = join(folder, "wal");
+        postgres("pg_receivewal", [...to, "--slot=stream", `--directory=${wal}`, `--endpos=${last}`, "--no-loop"]);
+        return { lsn, wal };
+      },
+    });
   } finally {
     postgres("pg_ctl", ["--pgdata", server, "--wait", "--silent", "--mode=immediate", "stop"]);
   }
@@ -104,28 +123,40 @@ export function makeBackup(folder: string): Backup {
     root: join(folder, "run"),
     objects,
     seal: () => seal(run, version, identifier),
-    store(repository, key) {
-      const options = {
-        cwd: join(folder, "run"),
-        encoding: "utf8" as const,
-        env: { PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: key },
-        stdio: ["ignore", "pipe", "pipe"] as ("ignore" | "pipe")[],
-      };
-      if (!existsSync(join(repository, "config"))) execFileSync("restic", ["--no-cache", "init"], options);
-      // A relative path is kept as it is: the snapshot has /alloc/data, as the job's own.
+    store(repository, key, tags = []) {
       const parts = readdirSync(run).map((part) => `alloc/data/${part}`);
-      const said = execFileSync(
-        "restic",
-        ["--no-cache", "backup", "--json", "--quiet", "--host", "gvfx", "--tag", "gvfx", ...parts],
-        options,
-      );
-      const short = (JSON.parse(said.trim().split("\n").at(-1)!) as { snapshot_id: string }).snapshot_id;
-      const all = JSON.parse(execFileSync("restic", ["--no-cache", "snapshots", "--json"], options)) as {
-        id: string;
-      }[];
-      return all.find(({ id }) => id.startsWith(short))!.id;
+      return storeSnapshot(repository, key, join(folder, "run"), parts, ["gvfx", ...tags]);
     },
   };
+}
+
+/** @param paths relative to `root`; restic keeps them as they are, so the snapshot has the job's paths. @returns its id */
+export function storeSnapshot(
+  repository: string,
+  key: string,
+  root: string,
+  paths: readonly string[],
+  tags: readonly string[],
+): string {
+  const restic = (...args: string[]): string =>
+    execFileSync("restic", ["--no-cache", ...args], {
+      cwd: root,
+      encoding: "utf8",
+      env: { PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: key },
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+  if (!existsSync(join(repository, "config"))) restic("init");
+  const printed = restic(
+    "backup",
+    "--json",
+    "--quiet",
+    "--host",
+    "gvfx",
+    ...tags.flatMap((tag) => ["--tag", tag]),
+    ...paths,
+  );
+  const short = (JSON.parse(printed.trim().split("\n").at(-1)!) as { snapshot_id: string }).snapshot_id;
+  return readdirSync(join(repository, "snapshots")).find((id) => id.startsWith(short))!;
 }
 
 function filesBelow(folder: string): string[] {
@@ -155,6 +186,8 @@ function seal(run: string, version: string, systemIdentifier: string): BackupMan
       ...plain.postgres,
       version: `${version}.0`,
       systemIdentifier,
+      checkpointLsn: /CHECKPOINT LOCATION: (\S+)/.exec(readFileSync(join(run, "postgres/backup_label"), "utf8"))![1],
+      endLsn: /"End-LSN": "(.+?)"/.exec(readFileSync(join(run, "postgres/backup_manifest"), "utf8"))![1],
       startedAt: now,
       finishedAt: now,
       files: files.length,

@@ -35,11 +35,12 @@ let job: ReturnType<typeof pinned> | undefined;
 let registered: unknown[];
 let listed: object[];
 let deregistered: string[];
+let signalled: string[];
 let server: http.Server;
 let jobs: NomadDataJobs;
 
 beforeEach(async () => {
-  [allocations, job, registered, listed, deregistered] = [[[]], pinned("server-1"), [], [], []];
+  [allocations, job, registered, listed, deregistered, signalled] = [[[]], pinned("server-1"), [], [], [], []];
   server = http.createServer((request, response) => {
     const { pathname } = new URL(request.url!, "http://nomad");
     let body = "";
@@ -52,6 +53,11 @@ beforeEach(async () => {
       if (pathname === "/v1/jobs" && request.method === "GET") return answer(listed);
       if (pathname === "/v1/jobs") {
         registered.push(JSON.parse(body));
+        return answer({});
+      }
+      if (pathname.endsWith("/signal")) {
+        signalled.push(`${pathname.split("/")[4].slice(0, 2)} ${body}`);
+        allocations = [allocations[0].slice(0, 1)];
         return answer({});
       }
       if (request.method === "DELETE") {
@@ -129,6 +135,16 @@ test("an allocation of a node that is gone does not keep a stop waiting", async 
   allocations = [[allocation("a1", "unknown", { DesiredStatus: "stop" })]];
   await jobs.stop("gvfx-worker", Duration.ms(10));
 });
+
+test("after the loss of the data node, the API is not drained and that node is not waited for", async () => {
+  const onLost = allocation("a1", "running", { DesiredStatus: "stop", NodeName: "server-1" });
+  allocations = [[onLost, allocation("a2", "running", { DesiredStatus: "stop", NodeName: "server-2" })]];
+  await expect(jobs.stop("gvfx-api", Duration.ms(10))).rejects.toThrow(problem("job-still-runs"));
+  await expect(jobs.stop("gvfx-worker", Duration.ms(10), "server-1")).rejects.toThrow(problem("job-still-runs"));
+  expect(signalled).toEqual([]);
+  await jobs.stop("gvfx-api", Duration.ms(10), "server-1");
+  expect(signalled).toEqual(['a2 {"Signal":"SIGKILL"}']);
+}, 20_000);
 
 test("a start registers the job as it was, and waits for a new allocation that its deployment found healthy", async () => {
   job = { ...pinned("server-1"), Stop: true };

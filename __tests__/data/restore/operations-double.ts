@@ -44,6 +44,8 @@ export class OperationsDouble implements RestoreOperations {
   checkFiles = () =>
     this.changes.checkFiles?.() ??
     this.do("check-files", { manifest: manifest(), inventory: INVENTORY, problems: [] as string[] });
+  checkStream = () =>
+    this.do("check-stream", { lsn: undefined, lastCommit: undefined, inventory: INVENTORY, mirrored: 0 });
   proveDatabase = () => this.changes.proveDatabase?.() ?? this.do("prove-database", FINGERPRINT);
   loadObjects = (proof: Parameters<RestoreOperations["loadObjects"]>[0]) =>
     this.changes.loadObjects?.(proof) ?? this.do("load-objects", [] as string[]);

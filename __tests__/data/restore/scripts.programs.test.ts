@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hashScript, parseHashes, readScript } from "../../../scripts/data/restore/files";
-import { prepareFolder } from "../../../scripts/data/restore/repository";
+import { prepareFolder } from "../../../scripts/data/restore/fetch";
 import { script } from "../../../scripts/data/restore/shell";
 import {
   arrangePostgresScript,

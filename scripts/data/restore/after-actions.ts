@@ -10,7 +10,7 @@ import { createRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
 import { beforeTrading } from "./advice";
 import { CONSISTENT, RESTORE } from "./procedure";
-import { DATA_JOBS, downtimeOf, startTime, stopTime, type DataJobs } from "./jobs";
+import { DATA_JOBS, downtimeOf, startInTiers, stopInTiers, stopTime, type DataJobs } from "./jobs";
 import { halfDoneScript } from "./node-facts";
 import { ofOwner, type RestoreRun } from "./owner";
 import { discardScript, idleScript, stampOf, undoCheckScript, undoScript } from "./swap";
@@ -99,7 +99,7 @@ function defineUndo(context: ActionContext, takeOver: string | undefined, output
 
   async function stopJobs(): Promise<void> {
     await jobs.stopBackups(stopTime(env, JOBS.backup));
-    for (const id of [...DATA_JOBS, ...ran].reverse()) await jobs.stop(id, stopTime(env, id));
+    await stopInTiers(jobs, env, [...DATA_JOBS, ...ran].reverse());
   }
 
   async function swapBack(): Promise<void> {
@@ -148,9 +148,7 @@ function defineStart({ env }: ActionContext, jobs: DataJobs, ids: readonly strin
     id: "start-jobs",
     title: `start ${ids.join(", ")}`,
     uninterruptible: true,
-    async run() {
-      for (const id of ids) await jobs.start(id, startTime(env));
-    },
+    run: () => startInTiers(jobs, env, ids),
   };
 }
 
@@ -163,7 +161,7 @@ export async function startAction(context: ActionContext): Promise<number> {
     throw new Error(
       `the volumes on ${env.dataPlane.node} are of two states, since a restore broke off (${half.join("; ")}); nothing was started. ` +
         `To go back to the data before it: ${gvfx} data restore --undo --confirm ${env.name}; ` +
-        `to go on with it, its own command again: --in-place with that --snapshot`,
+        `to go on with it, its own command again: --in-place with that --snapshot and --to`,
     );
   const jobs = access.jobs();
   const facts = await jobs.facts();

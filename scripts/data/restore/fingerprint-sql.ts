@@ -17,11 +17,11 @@ const SETTINGS = `\\set ON_ERROR_STOP on
 set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; set intervalstyle = 'iso_8601'; set bytea_output = 'hex'; set extra_float_digits = 1; set jit = off;
 `;
 
-/** Count, and hash of a column "m" that holds a row's MD5. */
+/** Count, and hash of gvfx_md5, a row's MD5. That is a function in FROM: a subquery's column would be computed twice. */
 const SUMS =
   `'rows', count(*), 'hash', md5(concat(count(*), ` +
-  `':', coalesce(sum(('x' || left(m, 16))::bit(64)::bigint::numeric), 0), ` +
-  `':', coalesce(sum(('x' || right(m, 16))::bit(64)::bigint::numeric), 0)))`;
+  `':', coalesce(sum(('x' || left(gvfx_md5, 16))::bit(64)::bigint::numeric), 0), ` +
+  `':', coalesce(sum(('x' || right(gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))`;
 
 /** Asked of the database "postgres". */
 export const SERVER_SQL = `${SETTINGS}select json_build_object('kind', 'server', 'version', current_setting('server_version'), 'systemIdentifier', (select system_identifier::text from pg_control_system()), 'databases', (select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate));
@@ -34,7 +34,7 @@ begin
   for relation in select n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
     where c.relkind = 'r' and c.relpersistence = 'p' and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' order by 1, 2
   loop
-    return query execute format($query$select json_build_object('kind', 'table', 'database', current_database(), 'table', %L, ${SUMS}) from (select md5(gvfx_row::text) as m from %I.%I as gvfx_row) as hashed$query$, relation.nspname || '.' || relation.relname, relation.nspname, relation.relname);
+    return query execute format($query$select json_build_object('kind', 'table', 'database', current_database(), 'table', %L, ${SUMS}) from %I.%I as gvfx_row, md5(gvfx_row::text) as gvfx_md5$query$, relation.nspname || '.' || relation.relname, relation.nspname, relation.relname);
   end loop;
 end $function$;
 select pg_temp.gvfx_tables();
@@ -58,7 +58,7 @@ begin
   if double_schema is not null then
     return next json_build_object('kind', 'layout', 'layout', 'double');
     for item in execute format('select name, relation from %I.tables order by name', double_schema) loop
-      return query execute format($query$select json_build_object('kind', 'convex', 'table', %L, ${SUMS}) from (select md5(concat(id, ':', doc)) as m from %I.%I) as hashed$query$, item.name, double_schema, 'documents_' || item.relation);
+      return query execute format($query$select json_build_object('kind', 'convex', 'table', %L, ${SUMS}) from %I.%I, md5(concat(id, ':', doc)) as gvfx_md5$query$, item.name, double_schema, 'documents_' || item.relation);
       if item.name = '_storage' then
         return query execute format($query$select json_build_object('kind', 'reference', 'table', '_storage', 'id', id, 'bucket', '${FILES}', 'key', coalesce(doc->>'storageKey', doc->>'internalId'), 'sha256', doc->>'sha256', 'size', doc->>'size') from (select id, doc::json as doc from %I.%I) as stored$query$, double_schema, 'documents_' || item.relation);
       end if;
@@ -70,7 +70,7 @@ begin
     execute format($query$create temporary table gvfx_names on commit drop as select d.id as table_id, convert_from(d.json_value, 'UTF8')::json->>'name' as name from gvfx_newest join %1$I.documents d using (table_id, id, ts)
       where table_id = (select d.id from gvfx_newest join %1$I.documents d using (table_id, id, ts) where d.id = d.table_id and convert_from(d.json_value, 'UTF8')::json->>'name' = '_tables') and convert_from(d.json_value, 'UTF8')::json->>'state' = 'active'$query$, backend_schema);
     for item in select * from gvfx_names order by name, table_id loop
-      return query execute format($query$select json_build_object('kind', 'convex', 'table', %L, ${SUMS}) from (select md5(d.json_value) as m from gvfx_newest join %I.documents d using (table_id, id, ts) where table_id = %L) as hashed$query$, item.name, backend_schema, item.table_id);
+      return query execute format($query$select json_build_object('kind', 'convex', 'table', %L, ${SUMS}) from gvfx_newest join %I.documents d using (table_id, id, ts), md5(d.json_value) as gvfx_md5 where table_id = %L$query$, item.name, backend_schema, item.table_id);
       if item.name in ('_file_storage', '_source_packages', '_external_deps_packages') then
         return query execute format($query$select json_build_object('kind', 'reference', 'table', %L, 'id', encode(id, 'hex'), 'bucket', %L, 'key', doc->>'storageKey', 'sha256', case %L when '_file_storage' then doc->'sha256'->>'$bytes' end, 'size', case %L when '_file_storage' then doc->'size'->>'$integer' end) from (select d.id, convert_from(d.json_value, 'UTF8')::json as doc from gvfx_newest join %I.documents d using (table_id, id, ts) where table_id = %L) as stored$query$,
           item.name, case item.name when '_file_storage' then '${FILES}' else '${MODULES}' end, item.name, item.name, backend_schema, item.table_id);

@@ -5,6 +5,7 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { statefulDeadline } from "../../../constructs/jobs/stateful";
 import { pollUntil } from "../../command/poll";
+import { settleAll } from "../../command/settle";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 import { NomadOperator, type RegisteredJob } from "../../systems/nomad/operator";
 import type { Environment } from "../../../environments/schema";
@@ -38,13 +39,43 @@ export function downtimeOf(env: Environment, stopped: readonly string[]): Durati
   );
 }
 
-const POLL = Duration.seconds(1);
+const POLL = Duration.ms(500);
+
+/** An idle API ends within this time. */
+const LOST_DRAIN = Duration.seconds(3);
+
+/** In the order of their start. Jobs of one tier do not depend on each other. */
+const TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
+
+type Timings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
+
+/** Stops the writers first. @param lostNode the former data node, if it is down */
+export function stopInTiers(jobs: DataJobs, env: Timings, ids: readonly string[], lostNode?: string): Promise<void> {
+  return runTiers([...TIERS].reverse(), ids, (id) => jobs.stop(id, stopTime(env, id), lostNode));
+}
+
+export function startInTiers(jobs: DataJobs, env: Timings, ids: readonly string[]): Promise<void> {
+  return runTiers(TIERS, ids, (id) => jobs.start(id, startTime(env)));
+}
+
+async function runTiers(
+  tiers: typeof TIERS,
+  ids: readonly string[],
+  change: (id: string) => Promise<void>,
+): Promise<void> {
+  for (const tier of tiers) await settleAll(ids.filter((id) => tier.includes(id)).map(change));
+}
 
 /** Nomad, as far as a restore needs it. */
 export interface DataJobs {
   facts(): Promise<readonly JobFacts[]>;
-  /** Stops a job and waits until none of its allocations is left. @throws Error when one is left at the end of the time */
-  stop(id: string, within: Duration): Promise<void>;
+  /**
+   * Stops a job and waits until none of its allocations is left.
+   * @param lostNode the former data node, if it is down. Its allocations are not waited for, and the API is not drained:
+   * calls that wait for the lost database would hold it for up to 20 minutes
+   * @throws Error when one is left at the end of the time
+   */
+  stop(id: string, within: Duration, lostNode?: string): Promise<void>;
   /** Starts a job that was stopped, as it is registered, and waits until it is healthy. @throws Error when it is not */
   start(id: string, within: Duration): Promise<void>;
   /** Stops the runs of the backup that are under way, and waits for their end. @returns their ids */
@@ -90,12 +121,22 @@ export class NomadDataJobs implements DataJobs {
     );
   }
 
-  async stop(id: string, within: Duration): Promise<void> {
-    await this.operator.deregister(id, false);
+  async stop(id: string, within: Duration, lostNode?: string): Promise<void> {
+    const isLeft = (allocation: Allocation): boolean => !hasEnded(allocation) && allocation.NodeName !== lostNode;
+    await this.operator.deregister(id, false, { skipShutdownDelay: lostNode !== undefined });
+    if (lostNode !== undefined && id === JOBS.api) {
+      const left = await pollUntil(
+        async () => (await this.api.allocations(id)).filter(isLeft),
+        ({ length }) => length === 0,
+        { ms: LOST_DRAIN.milliseconds, everyMs: POLL.milliseconds },
+      );
+      // It fails for an allocation that has just ended. The wait below reports one that has not.
+      await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
+    }
     await this.until(
       id,
       within,
-      (allocations) => allocations.every(hasEnded),
+      (allocations) => !allocations.some(isLeft),
       "job-still-runs",
       (left) =>
         `${id} was told to stop, and still runs ${within} later (${left}); look: nomad job status -namespace ${this.namespace} ${id}`,

@@ -2,6 +2,7 @@
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import type { Fingerprint } from "./fingerprint";
 import type { RestoreStep } from "./types";
+import type { ReplayEnd } from "./wal-replay";
 
 /** A proof that ended with a finding: the backup is not what it should be. */
 export class VerificationFailed extends Error {
@@ -21,20 +22,31 @@ export interface FilesProof {
   readonly problems: readonly string[];
 }
 
+/** What a stream adds to its base backup. */
+export interface StreamProof extends ReplayEnd {
+  /** All objects at the target time. */
+  readonly inventory: readonly InventoryLine[];
+  /** How many of them come from the stream. */
+  readonly mirrored: number;
+}
+
 export interface RestoreOperations {
   pull(images: readonly string[]): Promise<void>;
   /** @param onBytes is told how many bytes arrived since it was last told */
   fetch(step: Extract<RestoreStep, { readonly kind: "fetch" }>, onBytes: (count: number) => void): Promise<void>;
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
   checkFiles(): Promise<FilesProof>;
-  /** Starts a Postgres on the restored files and reads every row. @throws VerificationFailed when Postgres refuses them */
-  proveDatabase(): Promise<Fingerprint>;
+  /** Verifies the stream up to the target time, and merges it into the base backup's files. @throws VerificationFailed */
+  checkStream(base: FilesProof): Promise<StreamProof>;
+  /** Starts a Postgres on the restored files, replays the WAL and reads every row. @throws VerificationFailed when Postgres refuses them */
+  proveDatabase(end?: ReplayEnd): Promise<Fingerprint>;
   /** Loads the objects into a new object store and reads them back. @returns in what they differ from the inventory */
-  loadObjects(proof: FilesProof): Promise<readonly string[]>;
+  loadObjects(proof: Pick<FilesProof, "inventory">): Promise<readonly string[]>;
   markProven(): Promise<void>;
   /** Ends runs of the backup: one that spans a restore would store rows of one state with objects of the other. @returns their ids */
   stopBackups(): Promise<readonly string[]>;
-  stopJobs(jobs: readonly string[]): Promise<void>;
+  /** @param lostNode the former data node, if it is down */
+  stopJobs(jobs: readonly string[], lostNode?: string): Promise<void>;
   /** @returns who has a restored volume's place open */
   volumeUsers(): Promise<readonly string[]>;
   swap(): Promise<void>;

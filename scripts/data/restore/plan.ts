@@ -64,7 +64,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Plann
       folder,
       steps: [
         ...(ready ? [] : besideSteps(request, target)),
-        ...(request.mode === "in-place" ? swapSteps(jobs) : []),
+        ...(request.mode === "in-place" ? swapSteps(jobs, lostDataNode(facts, target.name)) : []),
         ...(request.mode === "rehearse" ? [{ kind: "remove" } as const] : []),
       ],
       notes: notes(facts, request, target, folder, ready, jobs),
@@ -72,7 +72,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Plann
   };
 }
 
-function besideSteps({ from }: RestoreRequest, target: NodeFacts): RestoreStep[] {
+function besideSteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
   const way = from.kind === "s3" ? "s3" : from.node === target.name ? "same-node" : "stream";
   return [
     ...(target.missingImages.length > 0
@@ -80,6 +80,7 @@ function besideSteps({ from }: RestoreRequest, target: NodeFacts): RestoreStep[]
       : []),
     { kind: "fetch", from, node: target.name, way },
     { kind: "check-files" },
+    ...(point.replay ? [{ kind: "check-stream" } as const] : []),
     { kind: "prove-database" },
     { kind: "load-objects" },
     { kind: "prove-references" },
@@ -88,11 +89,11 @@ function besideSteps({ from }: RestoreRequest, target: NodeFacts): RestoreStep[]
 }
 
 /** What trades stays stopped: its kill switch is restored data, and may be one that was set since. */
-function swapSteps(jobs: readonly string[]): RestoreStep[] {
+function swapSteps(jobs: readonly string[], lostNode: string | undefined): RestoreStep[] {
   const started = jobs.filter((id) => !APP_JOBS.includes(id)).reverse();
   return [
     { kind: "stop-backups" },
-    ...(jobs.length > 0 ? [{ kind: "stop-jobs", jobs } as const] : []),
+    ...(jobs.length > 0 ? [{ kind: "stop-jobs", jobs, ...(lostNode && { lostNode }) } as const] : []),
     { kind: "prove-idle" },
     { kind: "swap" },
     ...(started.length > 0 ? [{ kind: "start-jobs", jobs: started } as const] : []),
@@ -111,6 +112,12 @@ function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
     )
     .map(({ id }) => id);
   return STOP_ORDER.filter((id) => here.includes(id));
+}
+
+/** The node that Postgres is still pinned to, if the data moves away from it and it does not answer. */
+function lostDataNode({ jobs, nodes }: RestoreFacts, target: string): string | undefined {
+  const node = jobs && !("unknown" in jobs) ? jobs.find(({ id }) => id === JOBS.postgres)?.node : undefined;
+  return node !== target && nodes.some((each) => each.name === node && isUnreachable(each)) ? node : undefined;
 }
 
 function unreachable(
@@ -282,6 +289,12 @@ function notes(
         `${inPlaceCommand(gvfx, environment, request)}${target.name === dataNode ? "" : `, once dataPlane.node is "${target.name}"`}`,
     );
   if (mode !== "in-place") return list;
+  const { replay } = request.point;
+  if (replay && !ready && stopped.includes(JOBS.postgres) && replay.to.getTime() === replay.until.getTime())
+    list.push(
+      `the recovery point is fixed at ${replay.to.toISOString()}: the app keeps running while the restore is verified, ` +
+        `and what it writes meanwhile is only in the data that is kept aside`,
+    );
   if (filled.length > 0)
     list.push(
       `what is in ${filled.join(" and ")} on ${target.name} now is kept aside, until: ` +

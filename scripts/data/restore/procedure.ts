@@ -8,7 +8,7 @@ import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
 import { adviseAfterFailure, BEFORE_SWAP, beforeTrading } from "./advice";
 import { danglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
-import { VerificationFailed, type FilesProof, type RestoreOperations } from "./operations";
+import { VerificationFailed, type FilesProof, type RestoreOperations, type StreamProof } from "./operations";
 import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
 /** The claim's id: there is one data plane, and one restore of it in place. */
@@ -27,6 +27,7 @@ export interface Execution {
   readonly outcome: "done" | "not-proven" | "failed" | "interrupted";
   readonly steps: readonly StepRecord[];
   readonly files: FilesProof | undefined;
+  readonly stream?: StreamProof;
   readonly fingerprint: Fingerprint | undefined;
   /** What the proofs found wrong, all of it. */
   readonly problems: readonly string[];
@@ -146,6 +147,7 @@ function defineSteps(
 
 interface Findings {
   files: FilesProof | undefined;
+  stream?: StreamProof;
   fingerprint: Fingerprint | undefined;
   problems: string[];
 }
@@ -162,6 +164,7 @@ async function performStep(
     if (problems.length > 0) throw new VerificationFailed(problems);
     return note;
   };
+  const objects = found.stream ?? found.files;
   switch (step.kind) {
     case "pull":
       await operations.pull(step.images);
@@ -178,8 +181,13 @@ async function performStep(
       const { manifest, inventory, problems } = found.files;
       return proven(problems, `${manifest.postgres.files} files of Postgres, ${inventory.length} objects`);
     }
+    case "check-stream": {
+      found.stream = await operations.checkStream(found.files!);
+      const { lastCommit, mirrored } = found.stream;
+      return `${lastCommit ? `last commit ${lastCommit.time}` : "no commit"}, ${mirrored} objects since the base backup`;
+    }
     case "prove-database": {
-      found.fingerprint = await operations.proveDatabase();
+      found.fingerprint = await operations.proveDatabase(found.stream);
       const { version, tables, convex } = found.fingerprint;
       return proven(
         serverProblems(found.fingerprint, found.files!.manifest, convexDatabase),
@@ -187,11 +195,11 @@ async function performStep(
       );
     }
     case "load-objects":
-      return proven(await operations.loadObjects(found.files!), `${found.files!.inventory.length} objects`);
+      return proven(await operations.loadObjects(objects!), `${objects!.inventory.length} objects`);
     case "prove-references": {
       const { references } = found.fingerprint!;
       return proven(
-        danglingReferences(references, found.files!.inventory),
+        danglingReferences(references, objects!.inventory),
         `${references.length} rows name an object, and each is there`,
       );
     }
@@ -201,7 +209,7 @@ async function performStep(
     case "stop-backups":
       return (await operations.stopBackups()).join(", ") || "none runs";
     case "stop-jobs":
-      await operations.stopJobs(step.jobs);
+      await operations.stopJobs(step.jobs, step.lostNode);
       return step.jobs.join(", ");
     case "prove-idle": {
       const users = await operations.volumeUsers();
@@ -225,6 +233,7 @@ const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   pull: "pull images",
   fetch: "restore the files beside",
   "check-files": "check every file by its hash",
+  "check-stream": "check the WAL and the objects since the base backup",
   "prove-database": "start a Postgres on them, read every row",
   "load-objects": "load the objects, read them back",
   "prove-references": "look up every file that a row names",

@@ -5,7 +5,7 @@
 import { quoted } from "../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../contracts/backup";
-import { isUnreachable, shortId, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
+import { isUnreachable, restoreName, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
 
 /** Below a proven folder: what the backup holds beside the volumes, and the record. */
 export const RECORD_FOLDER = "backup";
@@ -14,9 +14,24 @@ const POINT_FILE = "point.json";
 /** The digits by which commands name a backup. Fewer of them may be the beginning of another one too, which the repository alone knows. */
 const SHORT_ID_DIGITS = 8;
 
+const snapshotId = z.string().regex(/^[0-9a-f]{64}$/);
+const date = z.iso.datetime().transform((text) => new Date(text));
+
 const pointSchema = z.object({
-  id: z.string().regex(/^[0-9a-f]{64}$/),
-  time: z.iso.datetime(),
+  id: snapshotId,
+  time: date,
+  replay: z
+    .object({
+      stream: z.string(),
+      base: z.string(),
+      source: z.discriminatedUnion("kind", [
+        z.object({ kind: z.literal("snapshot"), id: z.string() }),
+        z.object({ kind: z.literal("live"), node: z.string() }),
+      ]),
+      until: date,
+      to: date,
+    })
+    .optional(),
   from: z.discriminatedUnion("kind", [
     z.object({ kind: z.literal("local"), node: z.string().min(1) }),
     z.object({ kind: z.literal("s3") }),
@@ -25,7 +40,7 @@ const pointSchema = z.object({
 
 /** Shell that writes down which backup a folder holds. */
 export function recordPoint(folder: string, { point, from }: Pick<RestoreRecord, "point" | "from">): string {
-  const content: z.input<typeof pointSchema> = { id: point.id, time: point.time.toISOString(), from };
+  const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
   return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RECORD_FOLDER}/${POINT_FILE}`)}`;
 }
 
@@ -33,16 +48,16 @@ export function recordPoint(folder: string, { point, from }: Pick<RestoreRecord,
 export const PRINT_RECORD = `if [ -f "$folder/${RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
- * @param short digits of the backup in the folder's name
+ * @param name the restoreName in the folder's name
  * @param printed what follows the folder in a line "record"
  * @returns undefined for a record that cannot be read, or is of another backup than the name says: the repository is asked then
  */
-export function parseRecord(short: string, printed: string | undefined): RestoreRecord | undefined {
+export function parseRecord(name: string, printed: string | undefined): RestoreRecord | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
   try {
-    const { id, time, from } = pointSchema.parse(JSON.parse(point));
-    return shortId({ id }) === short
-      ? { point: { id, time: new Date(time) }, from, manifest: parseBackupManifest(manifest) }
+    const { from, ...recorded } = pointSchema.parse(JSON.parse(point));
+    return restoreName(recorded) === name
+      ? { point: recorded, from, manifest: parseBackupManifest(manifest) }
       : undefined;
   } catch {
     return undefined;
@@ -58,13 +73,15 @@ export function recordsOn(nodes: readonly (NodeFacts | UnreachableNode)[], name:
 /**
  * The record of the backup that is meant.
  * @param snapshot its id, or at least the eight digits that commands print
+ * @param time the target time; undefined means the base backup alone
  * @returns undefined where the repository must be asked: "the newest" is known there alone
  */
 export function chooseRecord(
   records: readonly RestoreRecord[],
   snapshot: string | undefined,
+  time?: Date,
 ): RestoreRecord | undefined {
   return snapshot === undefined || snapshot.length < SHORT_ID_DIGITS
     ? undefined
-    : records.find(({ point }) => point.id.startsWith(snapshot));
+    : records.find(({ point }) => point.id.startsWith(snapshot) && point.replay?.to.getTime() === time?.getTime());
 }

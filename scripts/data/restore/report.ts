@@ -1,8 +1,11 @@
 /** The report of a restore: what was restored, by counts and hashes, and how long it took. */
+import type { BackupManifest } from "../../../contracts/backup";
 import type { Environment } from "../../../environments/schema";
 import type { TableFingerprint } from "./fingerprint";
+import { summarizeBuckets } from "./object-overlay";
 import type { Execution, StepRecord } from "./procedure";
-import type { RestoreMode, RestorePlan } from "./types";
+import type { Replay, RestoreMode, RestorePlan } from "./types";
+import type { Commit } from "./wal-replay";
 
 /** Between a run's turn and its start: what a scheduler and a pull may take. */
 const LATE_SECONDS = 60;
@@ -19,9 +22,17 @@ export interface RestoreReport {
   readonly finishedAt: string;
   /** Everything committed before this moment is in what was restored; undefined when its manifest was not read. */
   readonly recoveryPoint: string | undefined;
+  /** Absent when a base backup was restored alone. */
+  readonly replay?: {
+    readonly stream: string;
+    /** A stream snapshot's id, or "live". */
+    readonly source: string;
+    /** Absent when nothing was committed since the base backup began, or an earlier run verified the data. */
+    readonly lastCommit?: Commit;
+  };
   /** How old that was when the restore began: what a loss at that moment would have cost. */
   readonly recoveryPointAgeSeconds: number | undefined;
-  /** The age that backups of this interval allow for: the interval, a run, and a minute. */
+  /** The age that the newest point may have: maxLag for the live stream, otherwise the interval and a run; and a minute. */
   readonly recoveryPointLimitSeconds: number | undefined;
   /** From the start to data that is proven and, in place, used again. */
   readonly recoverySeconds: number;
@@ -55,8 +66,10 @@ export function restoreReport(
 ): RestoreReport {
   const { request } = plan;
   const manifest = execution.files?.manifest;
-  const age = manifest && (startedAt.getTime() - Date.parse(manifest.postgres.startedAt)) / 1_000;
-  const run = manifest && (Date.parse(manifest.finishedAt) - Date.parse(manifest.startedAt)) / 1_000;
+  const { replay } = request.point;
+  const recoveryPoint = replay?.to.toISOString() ?? manifest?.postgres.startedAt;
+  const age = recoveryPoint === undefined ? undefined : (startedAt.getTime() - Date.parse(recoveryPoint)) / 1_000;
+  const buckets = manifest?.objects ?? {};
   const steps = execution.steps.filter(({ step }) => step !== "remove");
   return {
     version: 1,
@@ -68,10 +81,14 @@ export function restoreReport(
     target: request.target,
     startedAt: startedAt.toISOString(),
     finishedAt: finishedAt.toISOString(),
-    recoveryPoint: manifest?.postgres.startedAt,
-    recoveryPointAgeSeconds: age === undefined ? undefined : Math.round(age),
-    recoveryPointLimitSeconds:
-      run === undefined ? undefined : Math.round(env.dataPlane.backup.interval.seconds + run + LATE_SECONDS),
+    recoveryPoint,
+    replay: replay && {
+      stream: replay.stream,
+      source: replay.source.kind === "live" ? "live" : replay.source.id,
+      lastCommit: execution.stream?.lastCommit,
+    },
+    recoveryPointAgeSeconds: age === undefined ? undefined : Math.max(0, Math.round(age)),
+    recoveryPointLimitSeconds: manifest && allowedAge(env, manifest, replay),
     recoverySeconds: Math.round(steps.reduce((total, { seconds }) => total + seconds, 0) * 10) / 10,
     steps: execution.steps,
     postgres: manifest &&
@@ -84,17 +101,30 @@ export function restoreReport(
     layout: execution.fingerprint?.layout,
     convex: execution.fingerprint?.convex ?? [],
     tables: execution.fingerprint?.tables ?? [],
-    objects: Object.entries(manifest?.objects ?? {}).map(([bucket, { objects, bytes, digest }]) => ({
-      bucket,
-      objects,
-      bytes,
-      digest,
-    })),
+    objects: Object.entries(execution.stream ? summarizeBuckets(execution.stream.inventory, buckets) : buckets).map(
+      ([bucket, { objects, bytes, digest }]) => ({
+        bucket,
+        objects,
+        bytes,
+        digest,
+      }),
+    ),
     references: execution.fingerprint?.references.length ?? 0,
     problems: execution.problems,
     error: execution.error,
     next: execution.next,
   };
+}
+
+/** In seconds. Undefined for a time that the operator chose. */
+function allowedAge(
+  { dataPlane: { backup } }: Pick<Environment, "dataPlane">,
+  { startedAt, finishedAt }: BackupManifest,
+  replay: Replay | undefined,
+): number | undefined {
+  if (replay && replay.to < replay.until) return undefined;
+  if (replay?.source.kind === "live") return backup.maxLag.seconds + LATE_SECONDS;
+  return Math.round(backup.interval.seconds + (Date.parse(finishedAt) - Date.parse(startedAt)) / 1_000 + LATE_SECONDS);
 }
 
 /** A newest restore point that is older than the backups' interval explains. */

@@ -2,12 +2,24 @@
 import { quoted } from "../../../contracts/shell";
 import { type ImageLock, imageReference } from "../../../contracts/images";
 import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../contracts/backup";
+import { STREAM_FILES, STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { CONVEX_BUCKETS, JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
+import { settleAll } from "../../command/settle";
 import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
 import { streamBetween } from "../../systems/ssh-stream";
 import { proveDatabaseScript, REFUSED } from "./database";
+import {
+  dumpScript,
+  liveStreamScript,
+  prepareFolder,
+  replayRoot,
+  restoreScript,
+  streamFolder,
+  unpackCommand,
+  type SnapshotPart,
+} from "./fetch";
 import {
   hashScript,
   inventoryProblems,
@@ -18,19 +30,24 @@ import {
   postgresProblems,
   readScript,
   runFolder,
+  type FoundFiles,
 } from "./files";
 import { parseFingerprint } from "./fingerprint";
-import { startTime, stopTime, type DataJobs } from "./jobs";
+import { startInTiers, stopInTiers, stopTime, type DataJobs } from "./jobs";
+import { chooseVersions, listVersionsScript, overlayInventory, overlayScript } from "./object-overlay";
 import { loadObjectsScript } from "./objects";
 import { VerificationFailed, type FilesProof, type RestoreOperations } from "./operations";
-import { dumpScript, prepareFolder, restoreScript, unpackCommand, type Repository } from "./repository";
+import type { Repository } from "./repository";
 import { cleanUpScript, ofOwner, ofRun, type RestoreRun } from "./owner";
 import { script } from "./shell";
 import { arrangePostgresScript, idleScript, markProvenScript, removeScript, stampOf, swapScript } from "./swap";
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
+import { parseMark, parseReplayEnd, scanWalScript } from "./wal-replay";
 
-/** A transfer that a prune disturbed is tried again with the repository's new index. */
+/** A transfer is repeated when a prune removed a pack, or the receiver renamed its open segment, meanwhile. */
 const FETCH_TRIES = 2;
+
+type OnBytes = (count: number) => void;
 
 /** What files and objects are restored with. */
 export interface RestoreSources {
@@ -83,6 +100,54 @@ export function sshOperations({
   /** Nomad knows nothing of the owner. @throws SshFailure when another run has taken over */
   const stillOwner = (): Promise<unknown> => toTheEnd(script(":"));
 
+  const readFile = async (path: string): Promise<string> => (await on(readScript(path))).join("\n");
+  const hashFiles = async (...args: Parameters<typeof hashScript>): Promise<FoundFiles> =>
+    parseHashes(await on(hashScript(...args)));
+  const { replay } = request.point;
+
+  /** Unpacks the archive that a script on another node writes. */
+  function transfer(node: string, text: string, into: string, onBytes: OnBytes): Promise<unknown> {
+    return streamBetween(
+      { from: machine(node), script: ofRun(owned, text), to: target, command: unpackCommand(into) },
+      { variables, signal, onBytes },
+    );
+  }
+
+  function fetchSnapshot(part: SnapshotPart, into: string, onBytes: OnBytes): Promise<unknown> {
+    const { repository } = fetching(sources);
+    const { from } = request;
+    if (from.kind === "local" && from.node !== request.target)
+      return transfer(from.node, dumpScript(repository, part), into, onBytes);
+    let reported = 0;
+    return on(restoreScript(repository, part, into), {
+      onLine(line) {
+        const bytes = Number(/^bytes (\d+)$/.exec(line)?.[1] ?? reported);
+        if (bytes > reported) onBytes(bytes - reported);
+        reported = Math.max(reported, bytes);
+      },
+    });
+  }
+
+  async function fetchStream(onBytes: OnBytes): Promise<void> {
+    if (!replay) return;
+    const { source, cluster } = replay;
+    if (source.kind === "snapshot") return void (await fetchSnapshot(source, replayRoot(folder), onBytes));
+    const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
+    await (source.node === request.target
+      ? on(liveStreamScript(root, replay, streamFolder(folder)))
+      : transfer(source.node, liveStreamScript(root, replay), streamFolder(folder), onBytes));
+    // Only a restore beside keeps the cluster snapshots.
+    if (cluster !== undefined && request.mode === "beside")
+      await fetchSnapshot(
+        { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
+        replayRoot(folder),
+        () => undefined,
+      ).catch((error: Error) => {
+        // The environment may permit none.
+        if (!/not found in snapshot/.test(error.message)) throw error;
+      });
+  }
+
   return {
     async pull(references) {
       await on(
@@ -96,31 +161,11 @@ export function sshOperations({
         ),
       );
     },
-    async fetch({ from, way }, onBytes) {
-      const { repository } = fetching(sources);
+    async fetch(_step, onBytes) {
       for (let attempt = 1; ; attempt++) {
         try {
-          if (way === "stream" && from.kind === "local") {
-            await on(script(prepareFolder(folder)));
-            await streamBetween(
-              {
-                from: machine(from.node),
-                script: ofRun(owned, dumpScript(repository, request.point)),
-                to: target,
-                command: unpackCommand(folder),
-              },
-              { variables, signal, onBytes },
-            );
-          } else {
-            let told = 0;
-            await on(restoreScript(repository, request.point, folder), {
-              onLine: (line) => {
-                const bytes = Number(/^bytes (\d+)$/.exec(line)?.[1] ?? told);
-                if (bytes > told) onBytes(bytes - told);
-                told = Math.max(told, bytes);
-              },
-            });
-          }
+          await on(script(prepareFolder(folder)));
+          await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
           return;
         } catch (error) {
           if (
@@ -134,14 +179,16 @@ export function sshOperations({
       }
     },
     async checkFiles(): Promise<FilesProof> {
-      const manifest = parseBackupManifest((await on(readScript(`${run}${below(BACKUP_PATHS.manifest)}`))).join("\n"));
-      const backupManifest = `${(await on(readScript(`${run}${below(BACKUP_PATHS.postgres)}/backup_manifest`))).join("\n")}\n`;
-      const inventory = parseInventory(await on(readScript(`${run}${below(BACKUP_PATHS.inventory)}`)));
-      const postgres = parseHashes(
-        await on(hashScript(`${run}${below(BACKUP_PATHS.postgres)}`, manifestAlgorithm(backupManifest))),
-      );
-      const objects = parseHashes(await on(hashScript(`${run}${below(BACKUP_PATHS.objects)}`)));
-      const cluster = parseHashes(await on(hashScript(`${run}${below(BACKUP_PATHS.cluster)}`)));
+      const [manifest, backupManifest, inventory] = await settleAll([
+        readFile(`${run}${below(BACKUP_PATHS.manifest)}`).then(parseBackupManifest),
+        readFile(`${run}${below(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
+        on(readScript(`${run}${below(BACKUP_PATHS.inventory)}`)).then(parseInventory),
+      ]);
+      const [postgres, objects, cluster] = await settleAll([
+        hashFiles(`${run}${below(BACKUP_PATHS.postgres)}`, manifestAlgorithm(backupManifest)),
+        hashFiles(`${run}${below(BACKUP_PATHS.objects)}`),
+        hashFiles(`${run}${below(BACKUP_PATHS.cluster)}`),
+      ]);
       const problems = [
         ...postgresProblems(backupManifest, postgres, manifest),
         ...inventoryProblems(inventory, manifest.objects),
@@ -154,9 +201,31 @@ export function sshOperations({
       if (problems.length === 0) await on(arrangePostgresScript(folder, run));
       return { manifest, inventory: inventory.lines, problems };
     },
-    async proveDatabase() {
+    async checkStream({ manifest: { postgres }, inventory }) {
+      const { to } = replay!;
+      const stream = streamFolder(folder);
+      const objects = `${stream}/${STREAM_FILES.objects}`;
+      const [identity, markText, descriptions, files] = await settleAll([
+        readFile(`${stream}/${STREAM_FILES.identity}`),
+        readFile(`${stream}/${STREAM_FILES.mark}`),
+        on(listVersionsScript(objects)),
+        hashFiles(objects),
+      ]);
+      const mark = parseMark({ identity, mark: markText }, replay!, postgres);
+      const versions = chooseVersions(descriptions, files, to);
+      const [scanned] = await settleAll([
+        on(scanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
+        on(overlayScript(objects, `${run}${below(BACKUP_PATHS.objects)}`, versions)),
+      ]);
+      return {
+        ...parseReplayEnd(scanned, postgres, mark, to),
+        inventory: overlayInventory(inventory, versions),
+        mirrored: versions.length,
+      };
+    },
+    async proveDatabase(end) {
       const lines = await on(
-        proveDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance)),
+        proveDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
       );
       const refused = lines.find((line) => line.startsWith(REFUSED));
       if (refused !== undefined) throw new VerificationFailed([refused.slice(REFUSED.length).trim()]);
@@ -175,7 +244,7 @@ export function sshOperations({
           ...objectstore,
         }),
       );
-      return objectProblems(inventory, parseHashes(await on(hashScript(readBack))), "in the object store");
+      return objectProblems(inventory, await hashFiles(readBack), "in the object store");
     },
     async markProven() {
       await on(markProvenScript(folder, run, readBack, request));
@@ -184,9 +253,9 @@ export function sshOperations({
       await stillOwner();
       return needed(jobs).stopBackups(stopTime(env, JOBS.backup));
     },
-    async stopJobs(ids) {
+    async stopJobs(ids, lostNode) {
       await stillOwner();
-      for (const id of ids) await needed(jobs).stop(id, stopTime(env, id));
+      await stopInTiers(needed(jobs), env, ids, lostNode);
     },
     volumeUsers: async () =>
       (await toTheEnd(idleScript(volumesRoot)))
@@ -197,7 +266,7 @@ export function sshOperations({
     },
     async startJobs(ids) {
       await stillOwner();
-      for (const id of ids) await needed(jobs).start(id, startTime(env));
+      await startInTiers(needed(jobs), env, ids);
     },
     async remove() {
       await toTheEnd(removeScript(folder));

@@ -1,5 +1,7 @@
 /** Renames that put restored volumes in place and take them out again. Each may be repeated after an interruption. */
+import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
+import { replayRoot } from "./fetch";
 import { ASIDE, HALF_DONE, STAMP_FILE, STATE_FILE, UNDO_FILE, UNDONE, USERS_OF_VOLUME } from "./node-facts";
 import { script } from "./shell";
 import { RECORD_FOLDER, recordPoint } from "./record";
@@ -35,6 +37,11 @@ export function markProvenScript(
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RECORD_FOLDER}`)}/; done
+for newer in ${quoted(`${replayRoot(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+  [ -s "$newer" ] || continue
+  mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}
+  mv -f "$newer" ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}/
+done
 ${recordPoint(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync

@@ -1,7 +1,7 @@
 /** Plans, restore points and reports, for people. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { isLate, type RestoreReport } from "./report";
-import { shortId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
+import { recoveryTime, shortId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
 
 export interface ListedPoint {
   readonly point: RestorePoint;
@@ -51,8 +51,9 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
       : mode === "beside"
         ? `beside, to ${folder} on ${target}`
         : `to ${folder} on ${target}, and remove it again`;
+  const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
-    `Restore backup ${shortId(point)} of ${point.time.toISOString()} (${age(now.getTime() - point.time.getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
+    `Restore backup ${shortId(point)} of ${point.time.toISOString()}${replayed} (${age(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
   ].join("\n");
@@ -83,6 +84,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     error,
     next,
   } = report;
+  const lastCommit = report.replay?.lastCommit;
   const documents = convex.reduce((sum, { rows }) => sum + rows, 0);
   const verdict = { proven: "PROVEN", "not proven": "NOT PROVEN", "broke off": "BROKE OFF" }[report.verdict];
   return [
@@ -92,6 +94,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
           `  recovery point  ${recoveryPoint}, ${seconds(recoveryPointAgeSeconds!)} before the restore began${isLate(report) ? ` — LATE: the interval allows ${seconds(recoveryPointLimitSeconds!)}` : ""}`,
         ]
       : []),
+    ...(lastCommit ? [`  last commit     ${lastCommit.time}, at ${lastCommit.lsn}`] : []),
     `  recovery time   ${recoverySeconds} s`,
     ...report.steps.map(
       ({ step, seconds: took, note }) => `    ${step.padEnd(16)} ${`${took} s`.padStart(10)}  ${note}`,

@@ -26,6 +26,8 @@ export interface Replay {
   readonly until: Date;
   /** The recovery point: what was committed up to this time is restored. Not after `until`. */
   readonly to: Date;
+  /** With a live source: the newest stream snapshot of the base backup, for its cluster snapshots. @default the base backup's */
+  readonly cluster?: string;
   /** Size of the source, for the space estimate. @default unknown */
   readonly bytes?: number;
 }
@@ -59,7 +61,7 @@ export interface RestoreRecord {
 /** A folder that a restore made: `unfinished` is of no use, `proven` may be put in place. */
 export interface RestoredFolder {
   readonly path: string;
-  /** The first eight digits of the snapshot. */
+  /** What follows RESTORE_PREFIX in its name. */
   readonly shortId: string;
   readonly state: "unfinished" | "proven";
   /** A swap of it has begun, and broke off: part of it may be in place, and nothing may be started on that mixture. */
@@ -150,12 +152,13 @@ export type RestoreStep =
       readonly way: "same-node" | "stream" | "s3";
     }
   | { readonly kind: "check-files" }
+  | { readonly kind: "check-stream" }
   | { readonly kind: "prove-database" }
   | { readonly kind: "load-objects" }
   | { readonly kind: "prove-references" }
   | { readonly kind: "mark-proven" }
   | { readonly kind: "stop-backups" }
-  | { readonly kind: "stop-jobs"; readonly jobs: readonly string[] }
+  | { readonly kind: "stop-jobs"; readonly jobs: readonly string[]; readonly lostNode?: string }
   | { readonly kind: "prove-idle" }
   | { readonly kind: "swap" }
   | { readonly kind: "start-jobs"; readonly jobs: readonly string[] }
@@ -214,9 +217,14 @@ export function discardCommand(
   return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--to ${node} --confirm ${environment}`;
 }
 
-/** Folders of restores on a node begin so; the rest is the restore point's short id. */
+/** Folders of restores on a node begin so; the rest is the point's restoreName. */
 export const RESTORE_PREFIX = "gvfx-restore-";
 
-export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id">): string {
-  return `${volumesRoot}/${RESTORE_PREFIX}${shortId(point)}`;
+/** The base backup's short id, and the target time: data that was verified for one time is never taken for another. */
+export function restoreName(point: Pick<RestorePoint, "id" | "replay">): string {
+  return `${shortId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
+}
+
+export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id" | "replay">): string {
+  return `${volumesRoot}/${RESTORE_PREFIX}${restoreName(point)}`;
 }

@@ -54,8 +54,9 @@ export class NomadOperator {
     await this.call(`registering ${job.ID}`, "/v1/jobs", "PUT", { Job: { ...job, Stop: false } });
   }
 
-  async deregister(id: string, purge: boolean): Promise<void> {
-    const response = await this.api.send(`/v1/job/${id}?purge=${purge}`, { method: "DELETE" });
+  async deregister(id: string, purge: boolean, { skipShutdownDelay = false } = {}): Promise<void> {
+    const query = `purge=${purge}${skipShutdownDelay ? "&no_shutdown_delay=true" : ""}`;
+    const response = await this.api.send(`/v1/job/${id}?${query}`, { method: "DELETE" });
     if (response.status !== 404) this.read(response, `stopping ${id}`);
   }
 
@@ -70,6 +71,13 @@ export class NomadOperator {
 
   async stopAllocation(id: string): Promise<void> {
     await this.call(`stopping allocation ${id.slice(0, 8)}`, `/v1/allocation/${id}/stop`, "PUT", {});
+  }
+
+  /** Sends a signal to all tasks of an allocation. */
+  async signalAllocation(id: string, signal: NodeJS.Signals): Promise<void> {
+    await this.call(`signalling allocation ${id.slice(0, 8)}`, `/v1/client/allocation/${id}/signal`, "POST", {
+      Signal: signal,
+    });
   }
 
   /** Restarts an allocation's tasks in place. */

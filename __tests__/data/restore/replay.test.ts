@@ -1,0 +1,100 @@
+import { chooseVersions, overlayInventory } from "../../../scripts/data/restore/object-overlay";
+import { planRestore } from "../../../scripts/data/restore/plan";
+import { inPlaceCommand, type Replay, type RestorePlan } from "../../../scripts/data/restore/types";
+import { parseMark, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
+
+const TO = new Date("2026-11-26T04:00:00Z");
+const REPLAY: Replay = { stream: "s1", base: "run", source: { kind: "live", node: "server-2" }, until: TO, to: TO };
+const { postgres } = manifest();
+
+describe("a stream", () => {
+  const identity = { version: 1, id: "s1", systemIdentifier: postgres.systemIdentifier, timeline: 1, startLsn: "0/0" };
+  const mark = { time: TO.toISOString(), lsn: "0/3000000" };
+  const parse = (identityChanges: object, markChanges: object): unknown =>
+    parseMark(
+      {
+        identity: JSON.stringify({ ...identity, ...identityChanges }),
+        mark: JSON.stringify({ ...mark, ...markChanges }),
+      },
+      REPLAY,
+      postgres,
+    );
+
+  test("must continue its base backup up to the target", () => {
+    expect(parse({}, {})).toEqual(mark);
+    expect(() => parse({ timeline: 2 }, {})).toThrow(/timeline 2/);
+    expect(() => parse({ systemIdentifier: "1" }, {})).toThrow(/cluster 1,/);
+    expect(() => parse({}, { time: "2026-11-26T03:59:59Z" })).toThrow(/ends at 2026-11-26T03:59:59Z/);
+    expect(() => parse({}, { lsn: "0/2000100" })).toThrow(/before its base backup/);
+    expect(() => parse({}, { lsn: 5 })).toThrow(/mark.json is damaged/);
+  });
+
+  test("is refused when its scan did not finish, or the base backup is newer than the target", () => {
+    expect(() => parseReplayEnd([], postgres, mark, TO)).toThrow(/missing or corrupt/);
+    expect(() => parseReplayEnd(["next 0/02000100 2026-11-26T04:00:00.000001Z"], postgres, mark, TO)).toThrow(
+      /base backup holds a commit/,
+    );
+  });
+});
+
+describe("mirrored objects", () => {
+  const version = (offset: number, digit: string, key = "i/a") => {
+    const modified = new Date(TO.getTime() + offset);
+    const name = `${modified.getTime()}-${digit}`;
+    const sha256 = digit.repeat(64);
+    const text = JSON.stringify({ bucket: "convex-files", key, versionId: digit, modified, size: 1, sha256 }, null, 2);
+    return {
+      lines: text.split("\n").map((line) => `./${name}.json:${line}`),
+      files: [`${name}.json`, name].map((path) => ({ path, size: 1, hash: sha256 })),
+    };
+  };
+  const choose = (...versions: ReturnType<typeof version>[]): ReturnType<typeof chooseVersions> =>
+    chooseVersions(
+      versions.flatMap(({ lines }) => lines),
+      { files: versions.flatMap(({ files }) => files), others: [] },
+      TO,
+    );
+
+  test("the newest version up to the target replaces the base backup's", () => {
+    const old = { bucket: "convex-files", size: 1, sha256: "0".repeat(64) };
+    const chosen = choose(version(0, "b"), version(-1, "a"), version(1, "c"), version(1, "d", "i/later"));
+    expect(
+      overlayInventory(
+        [
+          { ...old, key: "i/a" },
+          { ...old, key: "i/b" },
+        ],
+        chosen,
+      ),
+    ).toMatchObject([
+      { key: "i/a", sha256: "b".repeat(64) },
+      { key: "i/b", sha256: "0".repeat(64) },
+    ]);
+  });
+
+  test("one that is missing, changed, undescribed or outside its bucket fails the verification", () => {
+    const { lines, files } = version(0, "a");
+    expect(() => choose({ lines, files: [files[0]] })).toThrow(/convex-files\/i\/a is missing/);
+    expect(() => choose({ lines, files: [files[0], { ...files[1], hash: "f" }] })).toThrow(/SHA-256 f,/);
+    expect(() => choose({ lines: [], files })).toThrow(/damaged/);
+    expect(() => choose(version(0, "a", "../a"))).toThrow(/damaged/);
+  });
+});
+
+test("a plan's folder and follow-up command carry the target time", () => {
+  const asked = request({ point: { ...POINT, replay: REPLAY } });
+  const { plan } = planRestore(facts(), asked) as { plan: RestorePlan };
+  expect(plan.folder).toBe(`${FOLDER}-20261126T040000000Z`);
+  expect(inPlaceCommand("gvfx", "production", asked)).toContain("--snapshot 01234567 --to 2026-11-26T04:00:00.000Z");
+});
+
+test("only a former data node that does not answer counts as lost", () => {
+  const stop = (former: ReturnType<typeof facts>["nodes"][number]): unknown => {
+    const moved = facts({ dataNode: "server-2", nodes: [former, node("server-2")] });
+    const { plan } = planRestore(moved, request({ mode: "in-place", target: "server-2" })) as { plan: RestorePlan };
+    return plan.steps.find((step) => step.kind === "stop-jobs")?.lostNode;
+  };
+  expect(stop({ name: "server-1", silent: "timed out" })).toBe("server-1");
+  expect(stop(node("server-1"))).toBeUndefined();
+});

@@ -1,0 +1,117 @@
+/** Lays a stream's object versions over the objects of its base backup. */
+import { createHash } from "node:crypto";
+import { posix } from "node:path";
+import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
+import { mirroredObjectSchema, type MirroredObject } from "../../../contracts/backup-stream";
+import { quoted } from "../../../contracts/shell";
+import type { FoundFiles } from "./files";
+import { VerificationFailed } from "./operations";
+import { script } from "./shell";
+
+export interface ObjectVersion extends MirroredObject {
+  /** Of the file with its content. */
+  readonly name: string;
+}
+
+/** Prints each line of each version's description as "./NAME.json:LINE". */
+export function listVersionsScript(objects: string): string {
+  return script(`[ -d ${quoted(objects)} ] || return 0
+cd ${quoted(objects)}
+find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
+}
+
+/**
+ * The newest version of each object up to a time.
+ * @param lines of listVersionsScript
+ * @param found the files in the same folder
+ * @throws VerificationFailed when one of them is missing or damaged
+ */
+export function chooseVersions(lines: readonly string[], found: FoundFiles, to: Date): ObjectVersion[] {
+  const texts = new Map<string, string>();
+  for (const line of lines) {
+    const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
+    if (name !== undefined) texts.set(name, `${texts.get(name) ?? ""}${text}`);
+  }
+  const files = new Map(found.files.map((file) => [file.path, file]));
+  const problems: string[] = [];
+  const newest = new Map<string, ObjectVersion>();
+  for (const path of files.keys()) {
+    const [, name, modified] = /^((\d+)-.+)\.json$/.exec(path) ?? [];
+    if (name === undefined || Number(modified) > to.getTime()) continue;
+    const version = parseVersion(name, texts.get(name) ?? "");
+    if (!version) problems.push(`the stream's objects/${path} is damaged`);
+    else if (!isBefore(version, newest.get(pathOf(version)))) newest.set(pathOf(version), version);
+  }
+  for (const [path, { name, size, sha256 }] of newest) {
+    const file = files.get(name);
+    if (!file) problems.push(`the stream's copy of ${path} is missing`);
+    else if (file.size !== size || file.hash !== sha256)
+      problems.push(
+        `the stream's copy of ${path} has ${file.size} bytes and SHA-256 ${file.hash}, not ${size} and ${sha256}`,
+      );
+  }
+  if (problems.length > 0) throw new VerificationFailed(problems);
+  return [...newest.values()];
+}
+
+/** Moves the versions from the stream's objects to their keys. */
+export function overlayScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
+  const folders = new Set(versions.map((version) => posix.dirname(`${into}/${pathOf(version)}`)));
+  return script(
+    [
+      ":",
+      ...[...folders].map((folder) => `mkdir -p ${quoted(folder)}`),
+      ...versions.map((each) => `mv -fT ${quoted(`${from}/${each.name}`)} ${quoted(`${into}/${pathOf(each)}`)}`),
+    ].join("\n"),
+  );
+}
+
+export function overlayInventory(base: readonly InventoryLine[], versions: readonly ObjectVersion[]): InventoryLine[] {
+  const lines = versions.map(({ bucket, key, size, sha256, contentType }) => ({
+    bucket,
+    key,
+    size,
+    sha256,
+    contentType,
+  }));
+  return [...new Map([...base, ...lines].map((line) => [pathOf(line), line])).values()];
+}
+
+/** Counts and digest of an inventory by bucket, as a manifest has them. */
+export function summarizeBuckets(
+  inventory: readonly InventoryLine[],
+  base: BackupManifest["objects"],
+): BackupManifest["objects"] {
+  const buckets = new Set([...Object.keys(base), ...inventory.map(({ bucket }) => bucket)]);
+  return Object.fromEntries(
+    [...buckets].map((bucket) => {
+      const lines = inventory
+        .filter((line) => line.bucket === bucket)
+        .sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
+      const hash = createHash("sha256");
+      for (const line of lines) hash.update(`${JSON.stringify(line)}\n`);
+      const bytes = lines.reduce((sum, { size }) => sum + size, 0);
+      const deletedSinceStart = lines.filter(({ deleted }) => deleted).length;
+      return [bucket, { objects: lines.length, bytes, deletedSinceStart, digest: hash.digest("hex") }];
+    }),
+  );
+}
+
+/** @returns undefined unless it describes an object whose path stays inside its bucket's folder */
+function parseVersion(name: string, text: string): ObjectVersion | undefined {
+  try {
+    const version = mirroredObjectSchema.parse(JSON.parse(text));
+    const parts = pathOf(version).split("/");
+    return parts.some((part) => ["", ".", ".."].includes(part)) ? undefined : { ...version, name };
+  } catch {
+    return undefined;
+  }
+}
+
+function isBefore(version: ObjectVersion, other: ObjectVersion | undefined): boolean {
+  return other !== undefined && Date.parse(version.modified) < Date.parse(other.modified);
+}
+
+function pathOf({ bucket, key }: Pick<InventoryLine, "bucket" | "key">): string {
+  return `${bucket}/${key}`;
+}

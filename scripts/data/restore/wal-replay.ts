@@ -1,0 +1,120 @@
+/**
+ * Finds the WAL record at which a replay ends: the last commit up to the target time. Postgres' own
+ * recovery_target_time fails when no commit follows the target, with the same error as for missing WAL. It also replays
+ * what precedes the next commit, such as the removal of a dropped database's files.
+ */
+import type { BackupManifest } from "../../../contracts/backup";
+import {
+  STREAM_FILES,
+  streamIdentitySchema,
+  streamMarkSchema,
+  type StreamMark,
+} from "../../../contracts/backup-stream";
+import { quoted } from "../../../contracts/shell";
+import { VerificationFailed } from "./operations";
+import { RUN_LABEL, script } from "./shell";
+import type { Replay } from "./types";
+
+type BasePostgres = BackupManifest["postgres"];
+
+export interface Commit {
+  readonly lsn: string;
+  /** ISO 8601, in microseconds. */
+  readonly time: string;
+}
+
+export interface ReplayEnd {
+  /** Recovery stops after this record. Undefined: at the end of the base backup. */
+  readonly lsn: string | undefined;
+  /** Undefined when nothing was committed between the base backup's start and the target. */
+  readonly lastCommit: Commit | undefined;
+}
+
+/** @throws VerificationFailed when the fetched stream is not the chosen one, or ends before the target */
+export function parseMark(texts: { identity: string; mark: string }, replay: Replay, base: BasePostgres): StreamMark {
+  const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
+  const mark = streamMarkSchema.safeParse(parseJson(texts.mark)).data;
+  if (!identity || !mark)
+    throw new VerificationFailed([`the stream's ${identity ? STREAM_FILES.mark : STREAM_FILES.identity} is damaged`]);
+  const found = `stream ${identity.id} of cluster ${identity.systemIdentifier}, timeline ${identity.timeline}`;
+  const wanted = `stream ${replay.stream} of cluster ${base.systemIdentifier}, timeline ${base.timeline}`;
+  if (found !== wanted) throw new VerificationFailed([`the base backup needs ${wanted}, and this is ${found}`]);
+  if (Date.parse(mark.time) < replay.to.getTime())
+    throw new VerificationFailed([`the stream ends at ${mark.time}, before ${replay.to.toISOString()}`]);
+  if (position(mark.lsn) < position(base.endLsn))
+    throw new VerificationFailed([`the stream ends at ${mark.lsn}, before its base backup does (${base.endLsn})`]);
+  return mark;
+}
+
+/** Reads pg_waldump's lines. Prints the last commit up to $TARGET, then the next commit or how pg_waldump ended. */
+const FIND_COMMITS = `$1 == "status" { end = $0; exit }
+match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
+  words = split(substr($0, RSTART, RLENGTH), word, " ")
+  time = word[words - 1] "T" word[words] "Z"
+  match($0, /lsn: [0-9A-F\\/]+/)
+  commit = substr($0, RSTART + 5, RLENGTH - 5) " " time
+  if (time > ENVIRON["TARGET"]) { end = "next " commit; exit }
+  last = commit
+}
+END { if (last != "") print "last " last; print end }`;
+
+/**
+ * Moves the stream's segments into pg_wal, and reads them from the base backup's checkpoint up to the target or the mark.
+ * pg_waldump checks each record's CRC and its link to the previous one.
+ */
+export function scanWalScript(
+  image: string,
+  folders: { readonly stream: string; readonly pgdata: string },
+  base: BasePostgres,
+  mark: StreamMark,
+  to: Date,
+): string {
+  const dump = `pg_waldump --path /wal --timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn} --rmgr Transaction`;
+  const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS)}`;
+  return script(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
+stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
+size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
+for partial in "$stream"/*.partial; do
+  # A segment that was only just created has no header yet.
+  if [ -e "\${partial%.partial}" ] || [ -z "$(head -c 2 "$partial" 2>/dev/null | tr -d '\\000' | od -An)" ]; then rm -f "$partial"; continue; fi
+  truncate --size ">\${size:-0}" "$partial"
+  mv "$partial" "\${partial%.partial}"
+done
+[ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
+docker run --rm ${RUN_LABEL} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
+}
+
+/**
+ * @param lines of scanWalScript
+ * @throws VerificationFailed unless the WAL is unbroken up to a commit after the target, or up to the mark
+ */
+export function parseReplayEnd(lines: readonly string[], base: BasePostgres, mark: StreamMark, to: Date): ReplayEnd {
+  const [lastCommit, next] = ["last", "next"].map((word): Commit | undefined => {
+    const [, lsn, time] = lines.find((line) => line.startsWith(`${word} `))?.split(" ") ?? [];
+    return lsn === undefined ? undefined : { lsn, time };
+  });
+  if (!next && !lines.includes("status 0")) {
+    const reason = lines.filter((line) => !/^(last|status) /.test(line)).join(" ");
+    throw new VerificationFailed([
+      `the WAL is missing or corrupt before ${to.toISOString()} (the stream should reach ${mark.lsn}): ${reason}` +
+        (lastCommit ? `; the last readable commit is of ${lastCommit.time}` : ""),
+    ]);
+  }
+  const inBase = ({ lsn }: Commit): boolean => position(lsn) < position(base.endLsn);
+  if (next && inBase(next))
+    throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
+  return { lsn: lastCommit && !inBase(lastCommit) ? lastCommit.lsn : undefined, lastCommit };
+}
+
+function position(lsn: string): bigint {
+  const [high, low] = lsn.split("/").map((part) => BigInt(`0x${part}`));
+  return (high << 32n) + low;
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
