@@ -12,13 +12,9 @@ import {
   parseOwner,
   releaseScript,
 } from "../../../scripts/data/restore/owner";
-import {
-  dumpScript,
-  listScript,
-  manifestsScript,
-  restoreScript,
-  type Repository,
-} from "../../../scripts/data/restore/repository";
+import { dumpScript, restoreScript } from "../../../scripts/data/restore/fetch";
+import { listScript, manifestsScript } from "../../../scripts/data/restore/points-listing";
+import type { Repository } from "../../../scripts/data/restore/repository";
 import { RUN_LABEL, script } from "../../../scripts/data/restore/shell";
 import { POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
@@ -199,8 +195,8 @@ describe("scripts", () => {
     ]);
     const repository: Repository = { image: "restic", key: "k", place: { kind: "local", volumesRoot: "/srv/gvfx" } };
     const scripts = [
-      listScript(repository),
-      manifestsScript(repository, [POINT]),
+      listScript(repository, "/srv/gvfx"),
+      manifestsScript(repository, "/srv/gvfx", [POINT.id]),
       dumpScript(repository, POINT),
       restoreScript(repository, POINT, "/srv/gvfx/x"),
       proveDatabaseScript("postgres", "/v", "d"),

@@ -3,9 +3,7 @@ import { quoted } from "../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
-import { CONTAINER_LABEL, envFile, RUN_LABEL, script, type SecretFiles } from "./shell";
-import { STATE_FILE } from "./node-facts";
-import type { RestorePoint } from "./types";
+import { envFile, RUN_LABEL, type SecretFiles } from "./shell";
 
 /** How a repository is opened on a node. */
 export interface Repository {
@@ -72,43 +70,4 @@ ${UNREADABLE}
   sleep 5
   waited=$((waited + 5))
 done`;
-}
-
-/** Writes everything that a point holds to standard output, as a tar archive. */
-export function dumpScript(repository: Repository, point: RestorePoint): string {
-  return script(`${restic(repository)}\nrestic $lock dump --archive tar ${point.id} /`, secretsOf(repository));
-}
-
-/** Makes the folder anew: only one of ours that is not proven is removed. */
-export function prepareFolder(folder: string): string {
-  return `folder=${quoted(folder)}
-if [ -e "$folder" ]; then
-  [ "$(cat "$folder/${STATE_FILE}" 2>/dev/null)" = unfinished ] || fail "$folder is there already, and was not left by a restore that broke off; look at it and move it away"
-  rm -rf "$folder"
-fi
-mkdir -p "$folder/raw" "$folder/volumes"
-chmod 0755 "$folder" "$folder/volumes"
-echo unfinished >"$folder/${STATE_FILE}"`;
-}
-
-/** Unpacks the archive that comes on standard input. It is a command line that others see: it holds no secret. */
-export function unpackCommand(folder: string): string {
-  return `umask 077; exec tar -x -f - --numeric-owner -C ${quoted(`${folder}/raw`)}`;
-}
-
-/** Restores to the folder on this node; prints "bytes N" now and then. */
-export function restoreScript(repository: Repository, point: RestorePoint, folder: string): string {
-  return script(
-    `${prepareFolder(folder)}
-${restic(repository, `--volume ${quoted(`${folder}/raw`)}:/restore`)}
-restic $lock restore ${point.id} --target /restore >/dev/null 2>"$secrets/log" &
-running=$!
-while kill -0 "$running" 2>/dev/null; do
-  sleep 2
-  echo "bytes $(du -sb "$folder/raw" 2>/dev/null | cut -f 1)"
-done
-wait "$running" || fail "restic did not restore everything: $(tail -n 2 "$secrets/log" | tr '\\n' ' ')"`,
-    secretsOf(repository),
-    `docker ps --quiet --filter label=${CONTAINER_LABEL}="$gvfx_run" | xargs -r docker rm --force`,
-  );
 }
