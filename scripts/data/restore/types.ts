@@ -17,7 +17,7 @@ export interface RestorePoint {
 export interface Replay {
   /** The stream's id. */
   readonly stream: string;
-  /** Run id of the base backup. */
+  /** Run id of the base backup from which on the source is complete. The point may have a later one. */
   readonly base: string;
   /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
   readonly source:
