@@ -73,7 +73,12 @@ test("its settings are the environment's", () => {
       apiErrorRatio: { windowMs: 300_000, threshold: 0.05, minimumSamples: 20, missingData: "inconclusive" },
     },
     alerts: { destination: environment.alerts.destination },
-    systemJobs: { ids: ["gvfx-gateway"], firstPauseMs: 30_000, longestPauseMs: 600_000, alertAfter: 3 },
+    systemJobs: {
+      ids: ["gvfx-gateway", "gvfx-backup-stream"],
+      firstPauseMs: 30_000,
+      longestPauseMs: 600_000,
+      alertAfter: 3,
+    },
   });
 });
 
@@ -133,9 +138,13 @@ describe("rounds are close enough for every trigger", () => {
   });
 });
 
-test("it reads the alert token and the API's, and nothing else; nobody but the backup, which alerts by itself, reads the alert token too", () => {
+test("it reads the alert token and the API's, and nothing else; only the backup jobs, which alert by themselves, read the alert token too", () => {
   expect(secretPathsFor(JOBS.guardian)).toEqual(["app/api-token", "ops/alert"]);
-  expect(SECRETS.find((secret) => secret.field === "ALERT_TOKEN")?.readers).toEqual([JOBS.guardian, JOBS.backup]);
+  expect(SECRETS.find((secret) => secret.field === "ALERT_TOKEN")?.readers).toEqual([
+    JOBS.guardian,
+    JOBS.backup,
+    JOBS.backupStream,
+  ]);
   expect(SECRETS.find((secret) => secret.field === "API_TOKEN")?.readers).toEqual([
     JOBS.api,
     JOBS.frontend,

@@ -86,8 +86,8 @@ describe("the watch over system jobs", () => {
   });
 
   test("the backup stream is expected only where its registered job admits it", async () => {
-    const { TaskGroups, Constraints } = renderJob(JOB_BUILDERS.backupStream(environment, pinned));
-    Object.assign(nomad.job!, { TaskGroups, Constraints });
+    const { TaskGroups } = renderJob(JOB_BUILDERS.backupStream(environment, pinned));
+    Object.assign(nomad.job!, { TaskGroups });
     nomad.collect(environment.dataPlane.node);
     await during(MINUTE);
     expect([seconds(), watch.reading().failed]).toEqual([[], { "gvfx-gateway": 0 }]);

@@ -163,9 +163,9 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
 type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: readonly string[] };
 
 /** Commander cannot refuse these combinations: `--to <node>` goes with all of them. */
-function parseRestoreFlags(flags: RestoreFlags, { nodes }: Environment): RestoreOptions {
+function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);
-  const options = { ...flags, ...splitDestination(flags.to ?? [], names) };
+  const options = { ...flags, ...splitDestination(to, names) };
   const { at, rehearse, undo, start, discardOld, toTime } = options;
   const others = { "--at": at, "--rehearse": rehearse, "--undo": undo, "--start": start, "--discard-old": discardOld };
   const [other] = Object.entries(others).find(([, given]) => given !== undefined) ?? [];
