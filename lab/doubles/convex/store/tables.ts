@@ -48,12 +48,16 @@ export class Relation {
   async create(): Promise<void> {
     const { json, float } = this.dialect;
     await this.sql.all(
-      `CREATE TABLE ${this.name} (id text PRIMARY KEY, creation_time ${float} NOT NULL, doc ${json} NOT NULL)`,
+      `CREATE TABLE ${this.name} (id text NOT NULL, creation_time ${float} NOT NULL, doc ${json} NOT NULL)`,
     );
   }
 
-  /** The schema's indexes for a table of this name, and one by age. Filling is several times faster without. */
+  /**
+   * The schema's indexes for a table of this name, one by age and one by id. Filling is several times faster without:
+   * ids are random, so once their index outgrows the memory every row costs a read from the disk.
+   */
   async index(table: string): Promise<void> {
+    await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
     const indexes = Object.hasOwn(INDEXES, table) ? Object.values(INDEXES[table]) : [];
     for (const [i, fields] of [...indexes, []].entries()) {
       await this.sql.all(
