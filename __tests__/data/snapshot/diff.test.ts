@@ -1,5 +1,6 @@
 import fc from "../../properties";
-import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
+import { silentProgress } from "../../../scripts/command/progress";
+import { diffSnapshots, type DiffOptions } from "../../../scripts/data/snapshot/diff";
 import type { TableDiff } from "../../../scripts/data/snapshot/types";
 import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./zip-files";
 
@@ -15,6 +16,18 @@ beforeAll(async () => {
 const ticks = "set_ticks/documents.jsonl";
 const differing = (diffs: readonly TableDiff[]): TableDiff[] =>
   diffs.filter(({ added, removed, changed }) => added + removed + changed > 0);
+
+test("equal tables are read once, however many ids they have", async () => {
+  const bytesRead = async (options: DiffOptions): Promise<number> => {
+    let bytes = 0;
+    const step = { ...silentProgress.step(""), advance: (n: number) => void (bytes += n) };
+    await diffSnapshots(sound, sound, { ...options, progress: { ...silentProgress, step: () => step } });
+    return bytes;
+  };
+  const once = await bytesRead({});
+  expect(once).toBeGreaterThan(60_000);
+  expect(await bytesRead({ mostSlots: 64 })).toBe(once);
+});
 
 test("a snapshot and itself in another order have the same, files included", async () => {
   const diffs = await diffSnapshots(sound, await withLines(files, ticks, (lines) => lines.reverse()));

@@ -86,10 +86,13 @@ class TableComparison {
   async run(): Promise<TableDiff> {
     const ids = new IdTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
-    for (let pass = 0; pass === 0 || ids.nextPart(); pass++) await this.pass(ids, pass === 0 ? digests : undefined);
+    await this.pass(ids, digests);
+    // The digests cover every document. Further passes only name differences, and their number grows with the table.
+    const isEqual = digests[0].hex() === digests[1].hex();
+    if (!isEqual) while (ids.nextPart()) await this.pass(ids, undefined);
     const { table, added, removed, changed, samples } = this;
     // Hashes in the table of ids are shortened to 64 bits; the digests are not.
-    if (added + removed + changed === 0 && digests[0].hex() !== digests[1].hex())
+    if (added + removed + changed === 0 && !isEqual)
       throw new SnapshotError(this.second.path, {
         place: table,
         what: "its documents differ from those of the other snapshot in a way that cannot be named",
