@@ -229,6 +229,7 @@ export class FakeWorld implements World {
           ? []
           : ["the platform's database has rows already: --replace-everything"],
       leftBehind: async () => this.faults.leftBehind ?? [],
+      bytes: async () => JSON.stringify(timescale.source).length,
       copy: async () => {
         for (const table of Object.keys(timescale.target)) delete timescale.target[table];
         Object.assign(timescale.target, structuredClone(timescale.source));
@@ -352,6 +353,7 @@ export class FakeWorld implements World {
             .filter(([table]) => !table.startsWith("_"))
             .map(([table, rows]) => [table, rows.length]),
         ),
+      bytes: async () => JSON.stringify(rowsOf()).length,
       imports: async () => [...this.imports[side]],
       newestRun: async () =>
         (rowsOf().ingestion_runs ?? [])

@@ -111,6 +111,7 @@ described("with a Postgres of this machine", () => {
     expect(after).toEqual(before);
     expect(await database.check(false)).toEqual([expect.stringMatching(/\btrades\b/)]);
     expect(await database.check(true)).toEqual([]);
+    expect(await database.bytes()).toBeGreaterThan(Number(sql("legacy", "SELECT pg_table_size('trades')")));
     sql("platform", "UPDATE trades SET note = note || '!' WHERE id = (SELECT id FROM trades LIMIT 1)");
     expect(await database.fingerprint("nomad")).not.toEqual(before);
     const dump = await database.keep("given up.dump");

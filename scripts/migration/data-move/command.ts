@@ -12,8 +12,10 @@ import { formatJson } from "../../command/json";
 import { EXIT } from "../../command/exit-codes";
 import { explain } from "../../data/convex/explain";
 import type { Connection } from "../../systems/connection";
+import type { Measurement } from "./estimate";
 import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
 import { releaseEndedMoves, listStoredMoves, lastMove } from "./last-move";
+import { readMeasurements } from "./measurements";
 import { moveWorld, type MoveAccess } from "./move-world";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
@@ -21,7 +23,7 @@ import { PLAN } from "./plan";
 import { moveSettings } from "./settings";
 import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
-import { describeLeftBehind, runPreflight } from "./steps/preflight";
+import { describeHalt, describeLeftBehind, runPreflight } from "./steps/preflight";
 import { moveStatus, formatFreeze, formatStatus } from "./text";
 import type { World } from "./world";
 
@@ -109,7 +111,11 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       "move the data from legacy's Convex to the platform's: halt trading, stop the legacy worker and API, export, import, prove, point them at the new Convex, start them",
     )
     .option("--resume", "resume the move that did not end", false)
-    .option("--dry-run", "report everything that stands in the way, show the steps, and change nothing", false)
+    .option(
+      "--dry-run",
+      "report everything that stands in the way, show the steps, estimate the trading halt, and change nothing",
+      false,
+    )
     .option(
       "--replace-everything",
       "you state that what the platform's Convex holds may be replaced; it is kept in a file first",
@@ -144,7 +150,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             throw refusal([
               `--dry-run begins nothing and --resume goes on: give one of them. How the move stands: ${settings.commands.move} status`,
             ]);
-          if (flags.dryRun) return dryRun(task, await open(flags), flags);
+          const measurements = readMeasurements(kept);
+          if (flags.dryRun) return dryRun(task, await open(flags), flags, measurements);
           if (flags.resume && !unfinished) await releaseEndedMoves(kept, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
             throw refusal([
@@ -169,7 +176,16 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           if (replayJournal(journal.entries()).state === "undoing")
             throw refusal([`the data move ${id} is being undone; finish that: ${settings.commands.undo}`]);
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
-          const mover = { world: opened, settings, journal, folder: join(folder, id), progress, say, signal };
+          const mover = {
+            world: opened,
+            settings,
+            journal,
+            folder: join(folder, id),
+            measurements,
+            progress,
+            say,
+            signal,
+          };
           const status = await runAndReport(task, mover, () => performMove(mover));
           if (status === EXIT.ok) saveRecord(join(folder, id), (await opened.keys.evidence()).record);
           return status;
@@ -198,21 +214,28 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ]);
   };
 
-  const dryRun = async ({ env, printResult }: CommandContext, opened: World, flags: Flags): Promise<number> => {
-    const { problems, facts } = await runPreflight({
-      world: opened,
-      settings: moveSettings(env),
-      options: optionsOf(flags, opened),
-    });
+  const dryRun = async (
+    { env, printResult }: CommandContext,
+    opened: World,
+    flags: Flags,
+    measurements: readonly Measurement[],
+  ): Promise<number> => {
+    const settings = moveSettings(env);
+    const findings = await runPreflight({ world: opened, settings, options: optionsOf(flags, opened), measurements });
+    const { problems, facts, estimate = null, estimateError } = findings;
     const steps = PLAN.map(({ id, title, phase }) => ({ step: id, title, phase }));
     const leftBehind = facts?.leftBehind;
-    printResult({ environment: env.name, problems, steps, ...(leftBehind && { leftBehind }) }, () =>
-      [
-        ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
-        "",
-        ...(leftBehind ?? []).map(describeLeftBehind),
-        problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : refusal(problems).message,
-      ].join("\n"),
+    printResult(
+      { environment: env.name, problems, steps, estimate, estimateError, ...(leftBehind && { leftBehind }) },
+      () =>
+        [
+          ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
+          "",
+          ...describeHalt(findings, settings),
+          "",
+          ...(leftBehind ?? []).map(describeLeftBehind),
+          problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : refusal(problems).message,
+        ].join("\n"),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
   };

@@ -2,6 +2,7 @@
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
 import type { KillSwitch } from "../../systems/app/trading";
 import type { Writer } from "../../systems/legacy/types";
+import type { HaltEstimate } from "./estimate";
 
 /** A file of the legacy checkout, and which of the keys that this move changes it sets. */
 export interface EnvFile {
@@ -24,9 +25,11 @@ export interface Facts {
     readonly timescale: boolean;
     /** Continuous aggregates and policies of Timescale, which are not moved. */
     readonly leftBehind?: readonly string[];
+    /** Left out when the size of the data could not be read. */
+    readonly estimate?: HaltEstimate;
   };
-  /** How long an export of legacy's Convex takes. */
-  readonly trial: { readonly seconds: number | null };
+  /** How long an export of legacy's Convex takes, and the estimate that follows from that. */
+  readonly trial: { readonly seconds: number | null; readonly estimate?: HaltEstimate };
   readonly "keep-target": {
     /** Name of the dump of the platform's database on the legacy host; undefined where it had no table. */
     readonly database?: string;

@@ -7,6 +7,7 @@ import { createTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Step as ProcedureStep, Steps } from "../../procedure/step";
 import { downtimeOf } from "./downtime";
+import type { Measurement } from "./estimate";
 import type { Facts } from "./facts";
 import type { Journal } from "./journal";
 import { PLAN } from "./plan";
@@ -26,6 +27,8 @@ export interface MoveRunOptions {
   readonly progress: Progress;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
+  /** What earlier moves have measured, the newest first. @default none */
+  readonly measurements?: readonly Measurement[];
   /** @default that of production */
   readonly plan?: readonly Step[];
 }
@@ -41,7 +44,7 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     async run(scope) {
       if (step.id === "preflight") {
         // The first pass reports problems with Consul beside all others. The second counts: under the claim nothing else can change.
-        await step.run(context);
+        await step.run({ ...context, say: () => undefined });
         await requireClaim(scope);
       }
       return step.run(context);
@@ -175,7 +178,8 @@ async function requireClaim(scope: LockScope): Promise<void> {
     ]);
 }
 
-function createContext({ journal, world, settings, folder, progress, say, signal }: MoveRunOptions): StepContext {
+function createContext(options: MoveRunOptions): StepContext {
+  const { journal, world, settings, folder, measurements, progress, say, signal } = options;
   const [start] = journal.entries();
   if (start?.event !== "start")
     throw new Error("the journal does not begin with the start of a move, so nobody knows what it is of");
@@ -187,6 +191,7 @@ function createContext({ journal, world, settings, folder, progress, say, signal
     environment: start.environment,
     move: start.move,
     options: start.options,
+    measurements,
     maybe,
     fact: (step) => {
       if (!replayJournal(journal.entries()).done.has(step))

@@ -2,6 +2,7 @@
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
+import type { Measurement } from "./estimate";
 import type { Facts } from "./facts";
 import type { MoveOptions } from "./journal";
 import type { World } from "./world";
@@ -42,6 +43,8 @@ export interface StepContext {
   /** The move's id, also part of the names of what it leaves on the legacy host. */
   readonly move: string;
   readonly options: MoveOptions;
+  /** What earlier moves have measured, the newest first. @default none */
+  readonly measurements?: readonly Measurement[];
   /** Facts of the steps that are done. @throws Error when that one is not */
   fact<K extends keyof Facts>(step: K): Facts[K];
   /** The same, or undefined. */

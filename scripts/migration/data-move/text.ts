@@ -1,6 +1,8 @@
 /** A move's situation, for people. */
 import { formatElapsed } from "../../command/format";
+import type { HaltEstimate } from "./estimate";
 import type { Entry } from "./journal";
+import { latestEstimate } from "./measurements";
 import { HALT_AGAIN, replayJournal, thawBegan, type JournalState } from "./state";
 import { PLAN } from "./plan";
 import { freezeOf, secondsBetween } from "./record";
@@ -23,6 +25,8 @@ export interface MoveStatus {
   readonly haltedSeconds: number | undefined;
   /** How long worker and API were, or have been, stopped, in seconds. */
   readonly stoppedSeconds: number | undefined;
+  /** What the move expected before the freeze. */
+  readonly estimate: HaltEstimate | undefined;
   readonly next: readonly string[];
 }
 
@@ -77,6 +81,7 @@ export function moveStatus(
     },
     haltedSeconds: secondsBetween(from.halted, until.halted ?? open),
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
+    estimate: latestEstimate(Object.fromEntries(done)),
     next: nextCommands(situation, commands),
   };
 }

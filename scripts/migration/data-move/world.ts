@@ -13,6 +13,8 @@ export interface ConvexSide {
   answers(): Promise<void>;
   /** Rows by table, empty tables left out. */
   counts(): Promise<ReadonlyMap<string, number>>;
+  /** Approximate uncompressed bytes of its documents and files. @param counts as `counts` returned them */
+  bytes(counts: ReadonlyMap<string, number>): Promise<number>;
   /** Ids of its newest completed imports, sorted. No other Convex has the same ids, once it has one. */
   imports(): Promise<readonly string[]>;
   /** When the newest ingestion run began; undefined when there is none. */
@@ -89,6 +91,8 @@ export interface Timescale {
   check(replace: boolean): Promise<readonly string[]>;
   /** What only the Timescale extension can run, and so is not copied: continuous aggregates, policies. A phrase each. */
   leftBehind(): Promise<readonly string[]>;
+  /** Bytes of legacy's tables on disk, without indexes. */
+  bytes(): Promise<number>;
   /** Copies the schema and its rows, hypertables as plain tables, replacing what the target has of it. Tables that only the target has are emptied. */
   copy(): Promise<void>;
   /** By table: rows, and a hash over them that does not depend on their order. */

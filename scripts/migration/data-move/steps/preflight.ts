@@ -7,6 +7,8 @@ import {
   effectiveValues,
 } from "../../../systems/legacy/variables";
 import { setsKey } from "../env-file";
+import { estimateHalt, type DataSize, type HaltEstimate } from "../estimate";
+import { formatEstimate } from "../estimate-text";
 import type { EnvFile, Facts } from "../facts";
 import { refusal, type MoveSettings, type Step, type StepContext } from "../step";
 import { tradesAllTheSame, unreadable } from "./freeze";
@@ -22,9 +24,11 @@ export const preflight: Step<"preflight"> = {
   phase: "prepare",
   readOnly: true,
   async run(context) {
-    const { facts, problems } = await runPreflight(context);
+    const findings = await runPreflight(context);
+    const { facts, problems } = findings;
     if (problems.length > 0 || !facts) throw refusal(problems);
     for (const what of facts.leftBehind ?? []) context.say(describeLeftBehind(what));
+    for (const line of describeHalt(findings, context.settings)) context.say(line);
     return facts;
   },
 };
@@ -32,14 +36,30 @@ export const preflight: Step<"preflight"> = {
 export const describeLeftBehind = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
-type Findings = { readonly facts: Facts["preflight"] | undefined; readonly problems: readonly string[] };
+interface Findings extends HaltFindings {
+  readonly facts: Facts["preflight"] | undefined;
+  readonly problems: readonly string[];
+}
+
+/** Neither is set when a problem hides which data would be moved. */
+interface HaltFindings {
+  readonly estimate?: HaltEstimate;
+  /** Why the size of the data could not be read. The move does not need it, so this is not a problem. */
+  readonly estimateError?: string;
+}
+
+export function describeHalt({ estimate, estimateError }: HaltFindings, settings: MoveSettings): string[] {
+  if (estimate) return formatEstimate(estimate, settings);
+  return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
+}
 
 /** @returns what later steps build on, undefined when something could not be seen; and all problems */
 export async function runPreflight({
   world,
   settings,
   options,
-}: Pick<StepContext, "world" | "settings" | "options">): Promise<Findings> {
+  measurements = [],
+}: Pick<StepContext, "world" | "settings" | "options" | "measurements">): Promise<Findings> {
   const problems: string[] = [];
   /** A check that fails is one more problem, and hides no other. */
   const look = async <T>(what: string, ask: () => Promise<T>): Promise<T | undefined> => {
@@ -138,8 +158,15 @@ export async function runPreflight({
           `an export that fills the disk would fail during the freeze; make room, or lower dataMove.room when the data is known to be smaller`,
       );
   }
+  const halt: HaltFindings =
+    source && host && files
+      ? await measureData(world, source.counts, timescale.length > 0).then(
+          (size) => ({ estimate: estimateHalt(size, settings.quietFor, measurements) }),
+          (error: Error) => ({ estimateError: error.message }),
+        )
+      : {};
   const seen = host && files && source && target && evidence;
-  if (!seen) return { facts: undefined, problems };
+  if (!seen) return { facts: undefined, problems, ...halt };
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
   const leftBehind = database && (await look("the objects of Timescale", () => database.leftBehind()));
   const running = WRITERS.filter((writer) => host.writers[writer].running !== undefined);
@@ -157,9 +184,22 @@ export async function runPreflight({
       evidence: { verdict: evidence.verdict ?? null, record: evidence.record ?? null },
       timescale: timescale.length > 0,
       ...(leftBehind?.length ? { leftBehind } : {}),
+      ...(halt.estimate && { estimate: halt.estimate }),
     },
     problems,
+    ...halt,
   };
+}
+
+async function measureData(
+  { source, timescale }: World,
+  counts: ReadonlyMap<string, number>,
+  movesPostgres: boolean,
+): Promise<DataSize> {
+  const convexBytes = await source.bytes(counts);
+  if (!movesPostgres) return { convexBytes, postgresBytes: 0 };
+  if (!timescale) throw new Error("dataMove.timescale does not name the database of TIMESCALE_URL");
+  return { convexBytes, postgresBytes: await timescale.bytes() };
 }
 
 interface EnvFiles {

@@ -1,5 +1,7 @@
 /** What takes long and can be done while everything still runs, so the freeze is short. */
 import { rm } from "node:fs/promises";
+import { estimateHalt, snapshotBytes } from "../estimate";
+import { formatEstimateSummary } from "../estimate-text";
 import { refusal, type Step } from "../step";
 import { listed, requireExportedRows } from "./data";
 
@@ -9,14 +11,14 @@ export const trial: Step<"trial"> = {
   title: "Try an export of legacy's Convex",
   phase: "prepare",
   readOnly: true,
-  async run({ world, file, attempts, say }) {
+  async run({ world, file, attempts, say, maybe, move, settings, measurements = [] }) {
     // Of a move that an earlier version began, and that is further on.
     if (attempts("stop") > 0) return { seconds: null };
     const path = file("trial.zip");
     const began = world.clock.now().getTime();
     await world.source.exportTo(path);
     const seconds = (world.clock.now().getTime() - began) / 1_000;
-    const { problems, tables } = await world.snapshots.validate(path);
+    const { problems, tables, files } = await world.snapshots.validate(path);
     await rm(path, { force: true });
     if (problems.length > 0) throw refusal(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
     if (!tables.some(({ documents }) => documents > 0))
@@ -24,7 +26,15 @@ export const trial: Step<"trial"> = {
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
-    return { seconds };
+    const sampled = maybe("preflight")?.estimate?.size;
+    if (!sampled) return { seconds };
+    const size = { ...sampled, convexBytes: snapshotBytes(tables, files) };
+    const estimate = estimateHalt(size, settings.quietFor, [
+      { move, size, seconds: { trial: seconds } },
+      ...measurements,
+    ]);
+    say(formatEstimateSummary(estimate));
+    return { seconds, estimate };
   },
 };
 

@@ -9,6 +9,7 @@ import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningRuns, RUNS_TABLE } from "../../../data/convex/runs";
 import type { OpenedSide } from "../../../data/convex/sides";
+import { estimateBytes } from "../../../data/convex/size";
 import type { ConvexSide } from "../world";
 import type { CheckSnapshot } from "./checked-snapshots";
 
@@ -39,6 +40,7 @@ export function convexSide(
       await instance.tables();
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
+    bytes: (counts) => estimateBytes(instance, counts),
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {

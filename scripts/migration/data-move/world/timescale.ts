@@ -156,6 +156,15 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
         );
       return problems;
     },
+    async bytes() {
+      // A hypertable keeps its rows in chunks, which are tables of the extension's own schema.
+      const [bytes] = await psql(
+        "legacy",
+        `SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname IN (${literal(named.schema)}, '_timescaledb_internal') AND c.relkind = 'r'`,
+      );
+      if (!/^\d+$/.test(bytes ?? "")) throw new Error("psql did not print the size of the database of TIMESCALE_URL");
+      return Number(bytes);
+    },
     copy: () => transfer("copy"),
     async fingerprint(side) {
       const lines = await psql(

@@ -1,0 +1,141 @@
+/** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
+import { Duration } from "../../../contracts/units";
+import { estimateBytes } from "../../../scripts/data/convex/size";
+import { estimateHalt, type HaltEstimate, type Measurement } from "../../../scripts/migration/data-move/estimate";
+import type { Entry } from "../../../scripts/migration/data-move/journal";
+import { readMeasurements } from "../../../scripts/migration/data-move/measurements";
+import { performMove } from "../../../scripts/migration/data-move/procedure";
+import type { MoveStatus } from "../../../scripts/migration/data-move/text";
+import type { Claim } from "../../../scripts/procedure/claim-store";
+import type { StoredFile } from "../../../scripts/systems/convex/instance";
+import { MemoryJournal, options } from "./drive";
+import { FakeWorld, SETTINGS } from "./fake-world";
+import { Operator } from "./operator";
+
+const GB = 1e9;
+const QUIET = Duration.seconds(75);
+const convex = (gigabytes: number) => ({ convexBytes: gigabytes * GB, postgresBytes: 0 });
+const stepOf = ({ steps }: HaltEstimate, id: string) => steps.find(({ step }) => step === id);
+
+/** Legacy's Convex holds 5 GB, an export of either side takes 10 minutes and an import an hour. */
+function largeWorld(): FakeWorld {
+  const world = new FakeWorld();
+  const take = (seconds: number) => world.clock.wait(seconds * 1_000, new AbortController().signal);
+  for (const side of [world.source, world.target]) {
+    const { exportTo, importFrom } = side;
+    side.exportTo = (file) => take(600).then(() => exportTo(file));
+    side.importFrom = (file) => take(3_600).then(() => importFrom(file));
+  }
+  world.source.bytes = async () => 5 * GB;
+  const { validate } = world.snapshots;
+  world.snapshots.validate = async (file) => ({
+    ...(await validate(file)),
+    files: { count: 1, bytes: 5 * GB, digest: "f" },
+  });
+  return world;
+}
+
+async function dryRun(operator: Operator) {
+  const { code, out } = await operator.types("move", "--dry-run", "--json");
+  return { code, ...(JSON.parse(out) as { estimate: HaltEstimate; estimateError?: string }) };
+}
+
+test("without a measurement every step has a reference rate, and follows the size", () => {
+  const [small, large] = [1, 10].map((size) => estimateHalt(convex(size), QUIET, []));
+  expect(large.steps.map(({ step, basis }) => `${step} ${basis}`)).toEqual(
+    ["export", "import", "validate", "compare", "evidence"].map((step) => `${step} reference`),
+  );
+  expect(large.seconds - large.fixedSeconds).toBe(10 * (small.seconds - small.fixedSeconds));
+  expect(estimateHalt(convex(1), Duration.seconds(5), []).seconds).toBe(small.seconds - 70);
+});
+
+test("the newest measurement of a step counts, unless it was of far less data", () => {
+  const measurements: Measurement[] = [
+    { move: "tiny", size: convex(0.01), seconds: { import: 5 } },
+    { move: "empty", size: convex(0), seconds: { import: 0 } },
+    { move: "stopped early", size: convex(2), seconds: { trial: 1_000 } },
+    { move: "newer", size: convex(2), seconds: { import: 600 } },
+    { move: "older", size: convex(4), seconds: { import: 9 } },
+  ];
+  const estimate = estimateHalt(convex(4), QUIET, measurements);
+  expect(stepOf(estimate, "import")).toEqual({ step: "import", seconds: 1_200, basis: "move", measuredBy: "newer" });
+  expect(stepOf(estimate, "export")).toMatchObject({ basis: "trial", measuredBy: "stopped early" });
+  expect(stepOf(estimate, "export")!.seconds).toBeGreaterThan(2_000);
+  expect(stepOf(estimate, "validate")!.basis).toBe("reference");
+});
+
+test("the trial export refines the estimate, and a move that was undone predicts the next one", async () => {
+  const operator = new Operator(largeWorld());
+  expect(stepOf((await dryRun(operator)).estimate, "export")!.basis).toBe("reference");
+  await operator.reads("5 GB", "move", "--dry-run");
+
+  const first = JSON.parse((await operator.types("move", "--json")).out) as MoveStatus;
+  expect(stepOf(first.estimate!, "export")).toMatchObject({ basis: "trial", measuredBy: first.move });
+  await operator.types("move", "undo", "--give-up-new-writes");
+
+  const { estimate } = await dryRun(operator);
+  expect(stepOf(estimate, "import")).toMatchObject({ seconds: 3_600, basis: "move", measuredBy: first.move });
+  expect(Math.abs(estimate.seconds - first.haltedSeconds!)).toBeLessThan(60);
+  await operator.reads("5 GB, after an earlier move", "move", "--dry-run");
+});
+
+test("a size that cannot be read is reported, and does not stop the move", async () => {
+  const operator = new Operator();
+  operator.world.source.bytes = () => Promise.reject(new Error("no page"));
+  expect(await dryRun(operator)).toMatchObject({ code: 0, estimate: null, estimateError: "no page" });
+  const { code, said } = await operator.types("move");
+  expect([code, said]).toEqual([0, expect.stringContaining("could not be estimated: no page")]);
+});
+
+test("a journal without estimates, as earlier releases wrote it, has measured the steps that ran once", () => {
+  const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
+  const entries: Entry[] = [
+    { at: at(0), event: "done", step: "trial", facts: { seconds: 30 } },
+    { at: at(0), event: "begin", step: "export" },
+    { at: at(40), event: "done", step: "export", facts: { tables: [{ bytes: 700 }], files: { bytes: 300 } } },
+    { at: at(40), event: "begin", step: "import" },
+    { at: at(900), event: "begin", step: "import" },
+    { at: at(910), event: "done", step: "import", facts: {} },
+    { at: at(910), event: "begin", step: "validate" },
+  ];
+  expect(readMeasurements([{ id: "m", journal: { entries: () => entries, append: () => undefined } }])).toEqual([
+    { move: "m", size: { convexBytes: 1_000, postgresBytes: 0 }, seconds: { trial: 30, export: 40 } },
+  ]);
+});
+
+test("a large Postgres beside a small Convex counts, and its copy gets the downtime that it needs", async () => {
+  const world = new FakeWorld().withTimescale();
+  world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=true\nTIMESCALE_URL=postgres://legacy";
+  const settings = { ...SETTINGS, switchesOn: ["TIMESCALE_MARKET_DATA_ENABLED"] };
+  const timescale = world.timescale!;
+  const { copy } = timescale;
+  let allowedSeconds = 0;
+  timescale.bytes = async () => 50 * GB;
+  timescale.copy = () => {
+    const [{ downtime }] = JSON.parse(world.state.lock!) as Claim[];
+    allowedSeconds = (Date.parse(downtime!.until) - world.clock.now().getTime()) / 1_000;
+    return copy();
+  };
+  await performMove(options(world, new MemoryJournal(world), { settings }));
+  const { seconds } = stepOf(estimateHalt({ convexBytes: 0, postgresBytes: 50 * GB }, QUIET, []), "timescale")!;
+  expect(seconds).toBeGreaterThan(600);
+  expect(allowedSeconds).toBeGreaterThan(2 * seconds);
+});
+
+test("the size of a Convex is one page per table times its count, plus its files", async () => {
+  let read = 0;
+  const instance = {
+    async *documents(table: string) {
+      while (table === "trades") {
+        read++;
+        yield { n: 12n, raw: new ArrayBuffer(3), text: "é" };
+      }
+    },
+    async *files() {
+      yield { size: 7 } as StoredFile;
+    },
+  };
+  const line = Buffer.byteLength('{"n":12,"raw":{"$bytes":"AAAA"},"text":"é"}\n');
+  const counts = new Map(Object.entries({ trades: 1_000_000, emptied: 5 }));
+  expect([await estimateBytes(instance, counts), read]).toEqual([line * 1_000_000 + 7, 100]);
+});

@@ -1,0 +1,35 @@
+/** How much data a running Convex holds, without an export. */
+import type { ConvexInstance } from "../../systems/convex/instance";
+import type { Fields } from "../../systems/convex/values";
+
+/** Documents per table: one page, which is cheap for the backend. */
+const SAMPLES = 100;
+
+/**
+ * Approximates the uncompressed bytes of a snapshot: each table's newest documents stand for all, and files are exact.
+ * @param counts documents by table
+ */
+export async function estimateBytes(
+  instance: Pick<ConvexInstance, "documents" | "files">,
+  counts: ReadonlyMap<string, number>,
+): Promise<number> {
+  let total = 0;
+  for (const [table, count] of counts) {
+    let [sampled, bytes] = [0, 0];
+    for await (const document of instance.documents(table, "desc", SAMPLES)) {
+      bytes += lineBytes(document);
+      if (++sampled === SAMPLES) break;
+    }
+    if (sampled > 0) total += (bytes / sampled) * count;
+  }
+  for await (const { size } of instance.files()) total += size;
+  return Math.round(total);
+}
+
+function lineBytes(document: Fields): number {
+  const line = JSON.stringify(document, (_key, value: unknown) => {
+    if (typeof value === "bigint") return Number(value);
+    return value instanceof ArrayBuffer ? { $bytes: Buffer.from(value).toString("base64") } : value;
+  });
+  return Buffer.byteLength(`${line}\n`);
+}

@@ -1,0 +1,40 @@
+/** The estimate of a move's trading halt, for people. */
+import { formatElapsed, formatTable } from "../../command/format";
+import type { HaltEstimate, StepEstimate } from "./estimate";
+import type { MoveSettings } from "./step";
+
+const formatBytes = (bytes: number): string =>
+  bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+
+export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: HaltEstimate): string {
+  const postgres = postgresBytes > 0 ? ` and ${formatBytes(postgresBytes)} in Postgres` : "";
+  return `Estimated trading halt: ${formatElapsed(seconds * 1_000)}, for ${formatBytes(convexBytes)} in Convex${postgres}`;
+}
+
+export function formatEstimate(
+  estimate: HaltEstimate,
+  { quietFor, ordersWithin, writesWithin }: Pick<MoveSettings, "quietFor" | "ordersWithin" | "writesWithin">,
+): string[] {
+  const { steps, fixedSeconds } = estimate;
+  const isImportGuessed = steps.some(({ step, basis }) => step === "import" && basis === "reference");
+  return [
+    formatEstimateSummary(estimate),
+    ...formatTable([
+      ...steps.map((step) => [step.step, formatElapsed(step.seconds * 1_000), formatBasis(step)]),
+      ["other steps", formatElapsed(fixedSeconds * 1_000), `${quietFor} of dataMove.quietFor, a stop and a start`],
+    ]),
+    `  Open orders can add ${ordersWithin}, and the worker's first write ${writesWithin}.`,
+    ...(isImportGuessed
+      ? [
+          "  The reference rates were measured on a double of Convex.",
+          "  The real import's rate is unknown until it is rehearsed, and may be several times slower.",
+          "  See docs/data-move.md#the-trading-halt.",
+        ]
+      : []),
+  ];
+}
+
+function formatBasis({ basis, measuredBy }: StepEstimate): string {
+  if (basis === "move") return `measured by move ${measuredBy}`;
+  return basis === "trial" ? `trial export of move ${measuredBy}, and reference rate` : "reference rate";
+}
