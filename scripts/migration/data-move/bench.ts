@@ -1,0 +1,107 @@
+/**
+ * `npm run bench:move -- 477MiB`: how long the data move halts trading. Needs a lab whose worker is legacy's
+ * (`npm run lab -- --owner legacy`), and replaces that lab's data. Fills legacy's Convex with a data set of the given
+ * size, runs `gvfx data move` as its runbook says, and prints the estimated and the measured halt.
+ * A second size adds that much to legacy's Postgres. A previous move in that lab is undone first.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { cpus, loadavg, tmpdir, totalmem } from "node:os";
+import { join } from "node:path";
+import { Size } from "../../../contracts/units";
+import { loadEnvironment } from "../../../environments/load";
+import { errorMessage, formatColumns } from "../../command/format";
+import { writeDataset } from "../../data/dataset/write";
+import type { HaltEstimate } from "./estimate";
+import type { MoveStatus } from "./text";
+import { run } from "../../systems/run";
+
+/** Most of the app's data is market data; the rest is model artefacts. */
+const FILE_SHARE = 0.25;
+/** A row of bingx_trades on disk. */
+const TRADE_BYTES = 108;
+
+/** Runs `gvfx data ...` in the lab, never in the environment that the shell has selected. */
+async function gvfxData(args: readonly string[], accept: readonly number[] = [0]): Promise<string> {
+  console.error(`${new Date().toISOString()} gvfx data ${args.join(" ")}`);
+  const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "data", ...args], {
+    env: { GVFX_ENV: "lab", CI: "true" },
+    accept,
+    onLine: (line) => console.error(`  ${line}`),
+  });
+  return output;
+}
+
+async function undoPreviousMove(): Promise<void> {
+  const previous = JSON.parse(await gvfxData(["move", "status", "--json"], [0, 1])) as MoveStatus | null;
+  if (previous && previous.state !== "undone") await gvfxData(["move", "undo", "--give-up-new-writes"]);
+}
+
+/** @returns what legacy's Convex now holds, in words */
+async function fillConvex(size: Size): Promise<string> {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-bench-move-"));
+  try {
+    const { path, bytes, documents, files } = await writeDataset(join(folder, "set.zip"), {
+      seed: 1,
+      bytes: size.bytes,
+      fileShare: FILE_SHARE,
+    });
+    // Exit code 1: the running worker adds rows before the import is compared with its file.
+    const report = await gvfxData(["import", path, "--to", "legacy", "--replace-everything", "--json"], [0, 1]);
+    if (!(JSON.parse(report) as { imported?: boolean }).imported) throw new Error("the data set was not imported");
+    const rows = Object.values(documents).reduce((sum, count) => sum + count, 0);
+    return `${(bytes / 1e9).toFixed(2)} GB: ${rows} documents, and ${files} files with ${FILE_SHARE * 100} % of the bytes`;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Replaces a table of trades in legacy's Postgres. @returns its size, in words */
+async function fillPostgres(size: Size): Promise<string> {
+  const rows = Math.round(size.bytes / TRADE_BYTES);
+  const { host, port, database } = loadEnvironment("lab").dataMove.timescale!;
+  const psql = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", `${port}`, "-U", "legacy", database];
+  const { output } = await run("docker", ["exec", "--interactive", "gvfx-lab-legacy", ...psql], {
+    input: `DROP TABLE IF EXISTS bench_trades;
+      CREATE TABLE bench_trades (LIKE bingx_trades INCLUDING DEFAULTS);
+      INSERT INTO bench_trades (pair, trade_id, price, quantity, side, executed_at, source)
+        SELECT 'BTC-USDT', 1000000000 + n, 2000 + n % 100000 / 100.0, n % 977 / 10.0, 'sell', now() - n * interval '1 s', 'bingx_ws'
+        FROM generate_series(1, ${rows}) n;
+      ALTER TABLE bench_trades ADD PRIMARY KEY (pair, trade_id);
+      SELECT pg_table_size('bench_trades');`,
+  });
+  return `${(Number(output) / 1e9).toFixed(2)} GB: ${rows} rows`;
+}
+
+/** @param planned the dry run's estimate */
+function printHalt({ steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus, planned: HaltEstimate | null): void {
+  const estimates = [planned, estimate];
+  const cells = (...seconds: readonly (number | undefined)[]): string[] => seconds.map((it) => it?.toFixed(0) ?? "");
+  const rows = [
+    ["seconds", "measured", "dry run", "after the trial"],
+    ...steps.map(({ step, seconds }) => [
+      step,
+      ...cells(seconds, ...estimates.map((of) => of?.steps.find((it) => it.step === step)?.seconds)),
+    ]),
+    ["worker and API stopped", ...cells(stoppedSeconds, undefined, undefined)],
+    ["trading halted", ...cells(haltedSeconds, ...estimates.map((of) => of?.seconds))],
+  ];
+  console.log(formatColumns(rows, (column) => column > 0).join("\n"));
+}
+
+async function main([convex = "477MiB", postgres = "0MiB"]: readonly string[]): Promise<void> {
+  const sizes = { convex: Size.parse(convex), postgres: Size.parse(postgres) };
+  await undoPreviousMove();
+  console.log(`Postgres: ${await fillPostgres(sizes.postgres)}`);
+  console.log(`Convex: ${await fillConvex(sizes.convex)}`);
+  const move = ["move", "--replace-everything", "--json"];
+  const { estimate } = JSON.parse(await gvfxData([...move, "--dry-run"])) as { estimate: HaltEstimate | null };
+  const status = JSON.parse(await gvfxData(move)) as MoveStatus;
+  const load = loadavg().map((average) => average.toFixed(1));
+  console.log(`${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB; load average ${load.join(", ")}`);
+  printHalt(status, estimate);
+}
+
+main(process.argv.slice(2)).catch((error: unknown) => {
+  console.error(errorMessage(error));
+  process.exitCode = 1;
+});
