@@ -10,8 +10,16 @@ export const BACKUP_MOUNT = "/backups";
 export const REPOSITORY_FOLDER = "restic";
 export const LOCAL_REPOSITORY = `${BACKUP_MOUNT}/${REPOSITORY_FOLDER}`;
 
-/** Every snapshot of the platform carries this tag; its restic host is the Nomad namespace. One snapshot is one run. */
+/** Every base backup carries this tag; its restic host is the Nomad namespace. */
 export const SNAPSHOT_TAG = "gvfx";
+
+/** Prefixes of more tags on a base backup, beside those of backup-stream.ts. Backups of earlier releases have none. */
+export const BASE_TAG_PREFIXES = {
+  /** The manifest's `startedAt`. */
+  started: "started:",
+  /** Postgres's system identifier. */
+  system: "system:",
+} as const;
 
 /** Folder that the tasks of a run share, and the root of all paths inside a snapshot. */
 export const RUN_FOLDER = "/alloc/data";
@@ -116,15 +124,15 @@ export const BACKUP_STATUS_VARIABLE = "gvfx/backup/status";
 
 /** Items of that variable; Nomad keeps text only. Times are ISO 8601, and absent where nothing has happened yet. */
 export interface BackupStatus {
-  /** Start of the dump of the newest run that succeeded: what a restore of it brings back at least. */
+  /** Newest time that the repository restores: the mark of a stream snapshot, or the start of a base backup. */
   readonly recoveryPoint?: string;
   /** End of the newest run that succeeded. */
   readonly lastSuccess?: string;
-  /** restic snapshot of that run: its id, or the first eight digits of it. */
+  /** restic snapshot of that run, a base backup or a stream snapshot: its id, or the first eight digits of it. */
   readonly snapshot?: string;
-  /** Bytes that it holds. */
+  /** Bytes that the newest base backup holds. */
   readonly bytes?: string;
-  /** How long it took, in seconds. */
+  /** How long that run took, in seconds. */
   readonly seconds?: string;
   /** What the newest run that succeeded lacks, in one line: a snapshot of a cluster, its copy in S3, a sound check. */
   readonly warning?: string;
@@ -139,6 +147,8 @@ export interface BackupStatus {
   readonly dataNode?: string;
   /** Node whose volume holds that repository. It is `dataNode` while only one app node is left. */
   readonly node?: string;
+  /** The repository that each node is expected to have: `NODE=ID`, separated by spaces. */
+  readonly repositories?: string;
   /** Time of the newest base backup. */
   readonly base?: string;
   /** Start of the newest unbroken range of recovery points; absent without a stream. */

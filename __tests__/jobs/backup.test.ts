@@ -42,21 +42,22 @@ describe("the job", () => {
   });
 
   test.each(["server-1", "server-2"])(
-    "with the data on %s it runs on the other app node, with the volume that only that one has",
+    "with the data on %s it prefers the other app node, and may run on either",
     (node) => {
-      const [{ Constraints, Volumes }] = renderJob(
+      const [{ Constraints, Affinities, Volumes }] = renderJob(
         backupJob(parseEnvironment("moved", { ...production, dataPlane: { ...production.dataPlane, node } }), pinned),
       ).TaskGroups;
-      expect(Constraints).toContainEqual({ LTarget: "${node.unique.name}", Operand: "!=", RTarget: node });
+      expect(Affinities).toEqual([{ LTarget: "${node.unique.name}", Operand: "=", RTarget: node, Weight: -100 }]);
+      expect(JSON.stringify(Constraints)).not.toContain(node);
       expect(Volumes).toEqual({ backups: { Name: "backups", Type: "host", Source: "gvfx-backup", ReadOnly: false } });
       expect(group.Tasks.filter(({ VolumeMounts }) => VolumeMounts).map(({ Name }) => Name)).toEqual(["restic"]);
     },
   );
 
-  test("database and objects come before restic, and what they copied goes after it, however it went", () => {
+  test("database and collect run beside restic, and what they copied goes after it, however it went", () => {
     expect(Object.fromEntries(group.Tasks.map(({ Name, Lifecycle }) => [Name, Lifecycle?.Hook ?? "main"]))).toEqual({
-      database: "prestart",
-      collect: "prestart",
+      database: "poststart",
+      collect: "poststart",
       restic: "main",
       report: "poststop",
       clean: "poststop",
@@ -68,8 +69,12 @@ describe("the job", () => {
   });
 
   test("what follows the storing is over before the next run is due, and every step leaves the node its reserve", () => {
-    expect(task("restic").Env).toMatchObject({ RUN_SECONDS: "540", RESERVE_MIB: "2048" });
-    expect(task("database").Env).toMatchObject({ RESERVE_MIB: "2048" });
+    expect(task("restic").Env).toMatchObject({
+      RUN_SECONDS: "540",
+      RESERVE_MIB: "2048",
+      DATA_NODE_RESERVE_MIB: "6144",
+    });
+    expect(task("database").Env).toMatchObject({ AWAIT_PLAN: "yes" });
     expect(settings()).toMatchObject({ reserveBytes: 2 * 2 ** 30, dataNode: "server-1" });
   });
 

@@ -1,23 +1,19 @@
 /**
- * Backups, on the app node that does not hold the data: a periodic job that copies
- * the cluster of Postgres with its write-ahead log, then every object that a row of
- * it may name, then snapshots of Nomad, Consul and any Vault; and puts all of it,
- * encrypted, into a restic repository on its own volume, and from there to S3.
- *
- * The recovery point is the interval. The copy is physical: one moment of both
- * databases, roles included. docs/backup.md says what a run holds.
+ * The periodic backup job. A run stores a base backup (Postgres, then every object that a row may name) or a
+ * snapshot of the stream that gvfx-backup-stream receives, with snapshots of Nomad, Consul and any Vault.
+ * It stores them, encrypted, in a restic repository on its node's volume, and copies them to S3. See docs/backup.md.
  */
 import { existsSync } from "node:fs";
-import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY, SNAPSHOT_TAG } from "../../contracts/backup";
+import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_FIELDS, BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
 import { CLUSTER_PORTS, CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
-import { hostVolume } from "../../contracts/volumes";
+import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
-import type { Environment } from "../../environments/schema";
+import { nodeWithoutData, type Environment } from "../../environments/schema";
 import type { Permission } from "../../runtime/backup/run.mjs";
-import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
 import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
@@ -31,8 +27,9 @@ import { secretEnvTemplate } from "./templates";
 const STEP_LIMIT = Duration.hours(1);
 /** Of an interval, what is left for the report and the start of the next run. The shortest interval is five minutes. */
 const RUN_MARGIN = Duration.minutes(1);
-/** Free space that a run leaves on the disk that it shares with a server of Nomad and Consul: room for their logs and snapshots of a day, many times over. */
-export const RESERVE_MIB = String(Size.gibibytes(2).bytes / 2 ** 20);
+export const RESERVE_MIB = String(BACKUP_DISK_RESERVE.bytes / 2 ** 20);
+/** A file that is deleted when the disk is full. A prune must write a lock and a new index before it frees anything. */
+const BALLAST_MIB = "128";
 /** Between the clocks of the two nodes; both keep time, and a lease depends on it. */
 const CLOCK_MARGIN = Duration.minutes(2);
 const VAULT_AUTHORITY = "local/vault-ca.pem";
@@ -46,15 +43,16 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
     rationale:
-      `every ${backup.interval}: what a loss of the data node may cost; never two at once: ` +
+      `every ${backup.interval}: what a loss of both app nodes may cost; never two at once: ` +
       `they would prune one repository; ` +
       `each step is ended after ${STEP_LIMIT}, since what hangs would keep every later run from starting; ` +
-      `beside the app, not beside the data: one lost node must not take both`,
+      `on the data node only while the other app node is unavailable: one lost node must not take data and backups`,
     group: {
       kind: "periodic",
       name: "backup",
       interval: backup.interval,
-      constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
+      constraints: onAppNodes(env),
+      avoidsNode: env.dataPlane.node,
       ports: [],
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,
@@ -64,7 +62,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** What the tasks share; Nomad starts those before the main one together, and collect waits for the database by itself. */
+/** What the tasks share. restic, database and collect run together, and wait for each other's files. */
 function step(env: Environment): Pick<TaskSpec, "killSignal" | "killTimeout" | "dnsServer" | "init" | "vaultRole"> {
   return {
     killSignal: "SIGTERM",
@@ -85,11 +83,11 @@ function database(env: Environment, lock: ImageLock): TaskSpec {
     env: {
       POSTGRES_SERVER: `host=${serviceName("postgres")}.service.${env.consul.domain} port=${env.ports.postgres} user=${BACKUP_ROLE}`,
       STEP_SECONDS: String(STEP_LIMIT.seconds),
-      RESERVE_MIB,
+      AWAIT_PLAN: "yes",
     },
     templates: [secretEnvTemplate(env, JOBS.backup, ["BACKUP_DB_PASSWORD"]), script("database", DATABASE_SCRIPT)],
     resources: { cpuMhz: 200, memory: Size.mebibytes(256) },
-    hook: "prestart",
+    hook: "poststart",
   };
 }
 
@@ -112,7 +110,7 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
     ...(vault?.permitted ? { callsVault: true } : {}),
     // A page of keys and eight streams; what a restart finds done it does again.
     resources: { cpuMhz: 200, memory: Size.mebibytes(192), memoryMax: Size.mebibytes(512) },
-    hook: "prestart",
+    hook: "poststart",
   };
 }
 
@@ -152,6 +150,7 @@ export function programFiles(env: Environment, more: Readonly<Record<string, unk
     stepMs: STEP_LIMIT.milliseconds,
     reserveBytes: Number(RESERVE_MIB) * 2 ** 20,
     dataNode: env.dataPlane.node,
+    backupNode: nodeWithoutData(env).name,
     clusterSnapshots: {
       consul: permission(clusterSnapshots.consul),
       ...(env.vault && {
@@ -187,6 +186,7 @@ function vaultAuthority(env: Environment): string | undefined {
 
 function repository(env: Environment, lock: ImageLock): TaskSpec {
   const { interval, keepLast, keepDaily, keepWeekly, checkEvery, s3 } = env.dataPlane.backup;
+  const { baseEvery, keepWal, maxLag, maxSlotWal } = env.dataPlane.backup;
   return {
     ...step(env),
     name: "restic",
@@ -199,10 +199,17 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
       KEY_BEFORE_FILE: "/secrets/backup-key-before",
       // A container's own name is new in every run: snapshots of one source would never be counted together.
       SNAPSHOT_HOST: env.nomad.namespace,
-      SNAPSHOT_TAG,
       KEEP_LAST: String(keepLast),
       KEEP_DAILY: String(keepDaily),
       KEEP_WEEKLY: String(keepWeekly),
+      KEEP_WAL_SECONDS: String(keepWal.seconds),
+      BASE_SECONDS: String(baseEvery.seconds),
+      MAX_LAG_SECONDS: String(maxLag.seconds),
+      NODE: "${node.unique.name}",
+      DATA_NODE: env.dataPlane.node,
+      // There, Postgres may still need this much for the stopped receiver's WAL.
+      DATA_NODE_RESERVE_MIB: String(Number(RESERVE_MIB) + Math.ceil(maxSlotWal.bytes / 2 ** 20)),
+      BALLAST_MIB,
       CHECK_SECONDS: String(checkEvery.seconds),
       STEP_SECONDS: String(STEP_LIMIT.seconds),
       RESERVE_MIB,

@@ -1,5 +1,5 @@
-/** The second step of a run: waits for the dump, copies the objects, takes the snapshots, writes the manifest. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+/** Takes the cluster snapshots of every run. For a base backup it then waits for the dump, copies the objects and writes the manifest. */
+import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { takeSnapshots } from "./cluster.mjs";
 import { copyObjects } from "./objects.mjs";
@@ -20,6 +20,11 @@ const DUMP_FACTS = ["version", "systemIdentifier", "timeline", "checkpointLsn", 
  * @param { { now: () => number, log: (message: string) => void, pauseMs?: number }} runtime
  */
 export async function collect(run, settings, access, { now, log, pauseMs }) {
+  const taken = await takeSnapshots(sources(settings, access), run.path("cluster"), log);
+  run.write("warnings", lines(taken.warnings));
+  run.write("cluster", "");
+  const plan = await planned(run);
+  if (plan.backup !== "base") return;
   const dump = await dumped(run, settings, now);
   const s3 = new S3({ endpoint: settings.objectstore, ...access.objectstore });
   /** @type {string[]} */
@@ -31,11 +36,10 @@ export async function collect(run, settings, access, { now, log, pauseMs }) {
     folder: run.path("objects"),
     inventory: run.path("objects.jsonl"),
     deletedAfter: Date.parse(dump.startedAt) - settings.deletedMarginMs,
-    reserveBytes: settings.reserveBytes,
+    reserveBytes: Math.max(settings.reserveBytes, Number(plan.reserveMib) * 2 ** 20),
     pauseMs,
     log,
   });
-  const taken = await takeSnapshots(sources(settings, access), run.path("cluster"), log);
   const number = (/** @type {string} */ name) => Number(dump[name]);
   const manifest = {
     version: MANIFEST_VERSION,
@@ -50,8 +54,22 @@ export async function collect(run, settings, access, { now, log, pauseMs }) {
     cluster: { ...taken.cluster, vault: taken.cluster.vault ?? { taken: false, reason: "the environment has no Vault" } },
   };
   writeFileSync(run.path("manifest.json"), `${JSON.stringify(manifest, null, 2)}\n`, { mode: 0o600 });
-  run.write("warnings", [...warnings, ...taken.warnings].map((line) => `${line}\n`).join(""));
+  run.write("warnings", lines([...warnings, ...taken.warnings]));
   run.write("collected", `${manifest.finishedAt}\n`);
+}
+
+/** @param {readonly string[]} texts */
+function lines(texts) {
+  return texts.map((text) => `${text}\n`).join("");
+}
+
+/** Waits for the task restic to decide. That task has the deadlines: if it fails, Nomad stops this one. @param {Run} run @returns {Promise<Record<string, string>>} */
+async function planned(run) {
+  for (;;) {
+    const plan = run.facts("plan");
+    if (plan) return plan;
+    await pause(LOOK_MS);
+  }
 }
 
 /** Waits for the dump; Nomad starts both steps together. @param {Run} run @param {Settings} settings @param {() => number} now @returns {Promise<Record<string, string>>} */
@@ -90,9 +108,4 @@ function vaultSource({ permitted, reason, address = "", caFile }, token) {
     ...(caFile ? { caFile } : {}),
     missing: !caFile || existsSync(caFile) ? undefined : `${caFile} is not there`,
   };
-}
-
-/** What a snapshot's manifest says. @param {Run} run */
-export function manifestOf(run) {
-  return JSON.parse(readFileSync(run.path("manifest.json"), "utf8"));
 }

@@ -1,11 +1,13 @@
 /** The last step of every run, failed or not: records the outcome for the guardian and the operator, and sends the alerts. */
 import { sendAlert, sendHeartbeat } from "../guardian/destination.mjs";
 import { call, describe, parsed } from "../guardian/http.mjs";
-import { manifestOf } from "./collect.mjs";
+import { latest, newestPoint, parseSnapshots, recoverableFrom } from "./snapshots.mjs";
 
 const TIMEOUT_MS = 10_000;
 const TRIES = 5;
 const LONGEST_REASON = 400;
+/** In place of the id of a repository that an earlier release did not record. */
+const UNRECORDED = "-";
 
 /** @typedef {import("./run.mjs").Run} Run */
 /** @typedef {import("./run.mjs").Settings} Settings */
@@ -15,53 +17,78 @@ const LONGEST_REASON = 400;
 
 /**
  * What the status says after this run.
- * @param {Run} run @param {Items} before @param { { now: number, copies: boolean, dataNode: string }} options
+ * @param {Run} run @param {Items} before @param {Pick<Settings, "copies" | "dataNode" | "backupNode"> & { now: number }} options
  * @returns {{ items: Items, failure: string | undefined, warning: string | undefined }}
  */
-export function outcome(run, before, { now, copies, dataNode }) {
+export function outcome(run, before, { now, copies, dataNode, backupNode }) {
   const at = new Date(now).toISOString();
+  const line = (/** @type {string} */ name) => run.read(name)?.trim();
   const summary = parsed(run.read("stored") ?? "");
+  const node = line("node") ?? backupNode;
+  const repository = line("repository") ?? "";
+  const expected = expectedRepositories(before, dataNode, backupNode);
+  const other = otherRepository(run, expected[node], repository);
+  const copied = copies ? (newestPoint(parseSnapshots(run.read("copied"))) ?? before.copied) : undefined;
   if (!summary?.snapshot_id) {
+    // A run whose base backup failed may still have stored and copied a stream.
     const failure = reason(run);
-    return { items: { ...before, lastFailure: at, failure }, failure, warning: undefined };
+    const recoveryPoint = other ? before.recoveryPoint : latest([before.recoveryPoint, newestPoint(parseSnapshots(run.read("local")))]);
+    return { items: defined({ ...before, recoveryPoint, copied, lastFailure: at, failure }), failure, warning: undefined };
   }
-  const repository = run.read("repository")?.trim() ?? "";
-  const other = otherRepository(run, before, repository, dataNode);
   // The former repository stays recorded: the next run is compared with it, too.
   if (other) return { items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: other }, failure: other, warning: undefined };
-  const manifest = manifestOf(run);
-  const warnings = [run.read("warnings"), copies ? run.read("copy-failed") : undefined, run.read("check-failed")].flatMap((text) => (text ?? "").split("\n")).filter((line) => line.length > 0);
-  const warning = warnings.length > 0 ? warnings.join("; ").slice(0, LONGEST_REASON) : undefined;
-  const kept = Object.fromEntries(Object.entries(before).filter(([name]) => name !== "warning" && (copies || name !== "copied")));
-  const items = {
-    ...kept,
-    recoveryPoint: manifest.startedAt,
+  const fallback = node === dataNode ? `the run was on the data node, because ${backupNode} is unavailable: there is no continuous backup, and ${copies ? "only S3 holds a backup" : "no backup is"} outside ${dataNode}` : undefined;
+  const warnings = [fallback, run.read("warnings"), run.read("stream-warning"), copies ? run.read("copy-failed") : undefined, run.read("check-failed")].flatMap((text) => (text ?? "").split("\n")).filter(Boolean);
+  const warning = warnings.length > 0 ? [...new Set(warnings)].join("; ").slice(0, LONGEST_REASON) : undefined;
+  const snapshots = parseSnapshots(run.read("local"));
+  const stream = line("stream");
+  const items = defined({
+    ...before,
+    recoveryPoint: line("point"),
     lastSuccess: at,
     snapshot: summary.snapshot_id,
-    bytes: String(summary.total_bytes_processed ?? 0),
-    seconds: String(Math.round((now - Date.parse(manifest.startedAt)) / 1000)),
+    bytes: run.read("base-summary") === undefined ? before.bytes : String(summary.total_bytes_processed ?? 0),
+    seconds: String(Math.round(now / 1000 - Number(line("began")))),
     repository,
+    repositories: Object.entries({ ...expected, [node]: repository }).map((entry) => entry.join("=")).join(" "),
+    node,
     dataNode,
-    ...(warning ? { warning } : {}),
-    ...(copies && run.read("copied") !== undefined ? { copied: manifest.startedAt } : {}),
-    ...(run.read("checked") !== undefined ? { checked: at } : {}),
-  };
+    base: latest(snapshots.map(({ started }) => started)),
+    stream,
+    recoverableFrom: stream && recoverableFrom(snapshots, stream),
+    warning,
+    copied,
+    checked: run.read("checked") === undefined ? before.checked : at,
+  });
   return { items, failure: undefined, warning };
 }
 
+/** @param {Record<string, string | undefined>} items @returns {Items} */
+function defined(items) {
+  return /** @type {Items} */ (Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)));
+}
+
 /**
- * Why a stored run does not count: it went into another repository than earlier runs,
- * for example since the disk is not mounted. Another repository is right after the
- * data has moved to another node, or when an operator has accepted it.
- * @param {Run} run @param {Items} before @param {string} repository @param {string} dataNode @returns {string | undefined}
+ * The repository of each node that has stored a run. After the data has moved to another node, none is expected: a node may have been replaced.
+ * Earlier releases recorded only the backup node's, or none.
+ * @param {Items} before @param {string} dataNode @param {string} backupNode @returns {Record<string, string>}
  */
-function otherRepository(run, before, repository, dataNode) {
-  if (!before.lastSuccess || run.read("accepted") !== undefined) return undefined;
-  if (before.dataNode !== undefined && before.dataNode !== dataNode) return undefined;
-  const made = run.read("new-repository") !== undefined;
-  if (before.repository === undefined ? !made : before.repository === repository) return undefined;
+function expectedRepositories(before, dataNode, backupNode) {
+  if (!before.lastSuccess || (before.dataNode ?? dataNode) !== dataNode) return {};
+  if (before.repositories) return Object.fromEntries(before.repositories.split(" ").map((entry) => entry.split("=")));
+  return { [backupNode]: before.repository ?? UNRECORDED };
+}
+
+/**
+ * Why a stored run does not count: it went into another repository than this node's earlier runs,
+ * for example because the disk is not mounted, and no operator has accepted that.
+ * @param {Run} run @param {string | undefined} expected @param {string} repository @returns {string | undefined}
+ */
+function otherRepository(run, expected, repository) {
+  if (expected === undefined || expected === repository || run.read("accepted") !== undefined) return undefined;
+  if (expected === UNRECORDED && run.read("new-repository") === undefined) return undefined;
   return `the repository on the volume gvfx-backup is not the one of the runs before ` +
-    `(it is ${repository.slice(0, 8) || "unknown"}, it was ${(before.repository ?? "unknown").slice(0, 8)}): ` +
+    `(it is ${repository.slice(0, 8) || "unknown"}, it was ${expected.slice(0, 8)}): ` +
     `the disk is not mounted, or was replaced. Mount it. If it was replaced, accept the new one: touch accept-repository in the volume's folder (docs/backup.md)`;
 }
 
@@ -69,6 +96,7 @@ function otherRepository(run, before, repository, dataNode) {
 function reason(run) {
   const said = run.read("failed")?.trim();
   if (said) return said.slice(0, LONGEST_REASON);
+  if (run.read("plan") === undefined) return "the run ended before it stored anything: see the logs of the tasks restic and collect";
   if (run.read("dumped") === undefined) return "the dump of Postgres did not finish: see the log of the task database";
   if (run.read("collected") === undefined) return "the objects were not copied: see the log of the task collect";
   return "the run was not stored: see the log of the task restic";
@@ -77,14 +105,14 @@ function reason(run) {
 /** @param {Run} run @param {Settings} settings @param {ReportAccess} access @param {Runtime} runtime @returns {Promise<boolean>} whether the run succeeded */
 export async function report(run, settings, access, runtime) {
   const status = new Status(settings, access, runtime);
-  const { before, after } = await status.update((items) => outcome(run, items, { now: runtime.now(), copies: settings.copies, dataNode: settings.dataNode }));
+  const { before, after } = await status.update((items) => outcome(run, items, { ...settings, now: runtime.now() }));
   const { failure, warning } = after;
   const failedBefore = (before.lastFailure ?? "") > (before.lastSuccess ?? "");
   // One alert when the failures begin, and one when they end. In between, the guardian and the dead man's switch alert.
   if (failure !== undefined && !failedBefore) await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === undefined && failedBefore) await alert(settings, access, runtime, "info", "the backup works again", after.items);
   if (warning !== undefined && warning !== before.warning) await alert(settings, access, runtime, "warning", `the backup is not whole: ${warning}`, after.items);
-  if (failure === undefined) await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) => runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`));
+  if (failure === undefined && after.items.recoveryPoint !== before.recoveryPoint) await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) => runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`));
   runtime.log(failure === undefined ? `stored as ${after.items.snapshot}, recovery point ${after.items.recoveryPoint}${warning ? `; ${warning}` : ""}` : `failed: ${failure}`);
   return failure === undefined;
 }

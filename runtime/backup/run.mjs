@@ -13,6 +13,7 @@ import { join } from "node:path";
  * @property { { consul: Permission, vault?: Permission & { address?: string, caFile?: string } }} clusterSnapshots no `vault` in an environment without Vault
  * @property {number} reserveBytes free space that a run leaves on the node's disk
  * @property {string} dataNode node that holds the data: where it changes, so does the backups' volume
+ * @property {string} backupNode the other app node
  * @property {boolean} copies whether there is a second copy in S3
  * @property {string} statusVariable Nomad variable with the outcome
  * @property {import("../guardian/destination.mjs").DestinationSettings} alerts

@@ -21,12 +21,15 @@ beforeEach(async () => {
   services.buckets.set("convex-files", []);
   folder = new RunFolder();
   dumped(folder);
+  planned("base");
 });
 afterEach(async () => {
   folder.remove();
   await services.stop();
 });
 
+const planned = (backup: string, reserveMib = 0) =>
+  folder.write("steps/plan", `backup=${backup}\nreserveMib=${reserveMib}\n`);
 const collect = (changes: Partial<Settings> = {}, env: Readonly<Record<string, string>> = {}) =>
   runStep("collect", folder, settingsAt(services.url, changes), env);
 const at = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1));
@@ -96,15 +99,31 @@ test("copies what is there and what was deleted since the dump began, over sever
   expect(folder.step("warnings")).toBe("");
 });
 
+test("between base backups it takes the cluster snapshots and lists no bucket", async () => {
+  planned("stream");
+  expect((await collect()).status).toBe(0);
+  expect([existsSync(join(at(BACKUP_PATHS.cluster), "nomad.snap")), folder.step("cluster")]).toEqual([true, ""]);
+  expect([services.asked.filter((path) => path.includes("convex-")), folder.step("collected")]).toEqual([
+    [],
+    undefined,
+  ]);
+});
+
+test("leaves the larger reserve that the plan names on the data node", async () => {
+  planned("base", 2 ** 40);
+  expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("there is no room") });
+});
+
 test("waits for the dump, and gives up with where to look", async () => {
   folder.remove();
   folder = new RunFolder();
+  planned("base");
   const { status, output } = await collect({ stepMs: 600 });
   expect([status, output]).toEqual([
     1,
     expect.stringMatching(/no dump of Postgres after 0\.6 s.*the log of the task database says why/),
   ]);
-  expect(services.asked).toEqual([]);
+  expect(services.asked.filter((path) => path.includes("convex-"))).toEqual([]);
   expect(folder.step("failed")).toContain("no dump of Postgres");
 });
 

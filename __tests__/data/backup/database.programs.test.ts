@@ -86,6 +86,16 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     }
   });
 
+  test("follows the plan: nothing between base backups, and the reserve that it names", () => {
+    folder.write("steps/plan", "backup=stream\nreserveMib=1\n");
+    expect([dump({ AWAIT_PLAN: "yes" }).status, existsSync(join(folder.data, "postgres"))]).toEqual([0, false]);
+    folder.write("steps/plan", "backup=base\nreserveMib=999999999\n");
+    expect(dump({ AWAIT_PLAN: "yes" })).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("999999999 MiB are kept free"),
+    });
+  });
+
   test("the role copies, and reads no database; the others copy nothing", () => {
     expect(connect(BACKUP_ROLE, "backup-secret", "tv_goldviewfx")).toMatchObject({
       status: 2,

@@ -64,6 +64,7 @@ export interface Settings {
   };
   reserveBytes: number;
   dataNode: string;
+  backupNode: string;
   copies: boolean;
   statusVariable: string;
   alerts: { destination: string; deadManUrl?: string };
@@ -81,6 +82,7 @@ export function settingsAt(url: string, changes: Partial<Settings> = {}): Settin
     clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, address: url } },
     reserveBytes: 0,
     dataNode: "server-1",
+    backupNode: "server-2",
     copies: false,
     statusVariable: "gvfx/backup/status",
     alerts: { destination: `${url}/alerts`, deadManUrl: `${url}/heartbeat` },

@@ -1,4 +1,6 @@
 /** The last step: what the status says, who is woken, and when. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
 import { dumped, runStep, SECRETS, settingsAt, type Settings } from "./program";
 import { RunFolder } from "./run-folder";
@@ -25,15 +27,20 @@ const RECOVERY_POINT = "2026-01-01T12:00:00Z";
 
 const REPOSITORY = "a1".repeat(32);
 
-/** A run that was stored. */
-function stored(): void {
-  dumped(folder);
-  folder.write("manifest.json", JSON.stringify({ version: 1, startedAt: RECOVERY_POINT }));
-  folder.write("steps/collected", "2026-01-01T12:01:00Z\n");
-  folder.write("steps/warnings", "");
-  folder.write("steps/stored", '{"message_type":"summary","snapshot_id":"6a1f0c22","total_bytes_processed":12345}\n');
-  folder.write("steps/repository", `${REPOSITORY}\n`);
+/** A row of the task restic's table of snapshots. */
+const baseRow = (run: string, started: string, from = "-") =>
+  `ab 1 base ${run} ${from === "-" ? "-" : "s1"} ${from} - ${started} 7 -\n`;
+const streamRow = (run: string, until: string) => `cd 1 stream ${run} s1 - ${until} - - -\n`;
+const SUMMARY = '{"message_type":"summary","snapshot_id":"6a1f0c22","total_bytes_processed":12345}\n';
+
+/** A run that stored a base backup. */
+function stored(point = RECOVERY_POINT): void {
+  const began = String(Math.floor(Date.now() / 1000));
+  const steps = { node: "server-2", repository: REPOSITORY, began, point, stored: SUMMARY, "base-summary": SUMMARY };
+  for (const [name, text] of Object.entries(steps)) folder.write(`steps/${name}`, `${text}\n`);
+  folder.write("steps/local", baseRow("b1", point));
 }
+const nextRun = () => rmSync(folder.steps, { recursive: true });
 
 test("a success: recovery point, snapshot and size in the status, a sign of life, no alert", async () => {
   stored();
@@ -46,10 +53,52 @@ test("a success: recovery point, snapshot and size in the status, a sign of life
     bytes: "12345",
     seconds: expect.stringMatching(/^\d+$/),
     repository: REPOSITORY,
+    repositories: `server-2=${REPOSITORY}`,
+    node: "server-2",
     dataNode: "server-1",
+    base: RECOVERY_POINT,
   });
   expect([services.alerts, services.heartbeats]).toEqual([[], ["Bearer alert-secret"]]);
   for (const secret of Object.values(SECRETS)) expect(output).not.toContain(secret);
+});
+
+describe("with a stream", () => {
+  const at = (hour: number) => `2026-01-02T0${hour}:00:00.000Z`;
+  const table = [
+    baseRow("b3", at(5), at(6)) + streamRow("b3", at(8)),
+    baseRow("b2", at(3), at(4)) + streamRow("b2", at(6)),
+    // A gap follows this range.
+    baseRow("b1", at(0), at(1)) + streamRow("b1", at(2)),
+  ].join("");
+  beforeEach(async () => {
+    stored();
+    await report();
+    nextRun();
+  });
+
+  test("the status names the unbroken range, and only a new recovery point sends a heartbeat", async () => {
+    stored(at(8));
+    rmSync(join(folder.steps, "base-summary"));
+    folder.write("steps/stored", '{"snapshot_id":"77","total_bytes_processed":1}');
+    folder.write("steps/stream", "s1\n");
+    folder.write("steps/local", table);
+    // S3 lacks the base of its newest stream snapshot.
+    folder.write("steps/copied", streamRow("b3", at(8)) + baseRow("b2", at(3), at(4)) + streamRow("b2", at(6)));
+    await report({ copies: true });
+    const expected = { recoveryPoint: at(8), recoverableFrom: at(4), base: at(5), copied: at(6) };
+    expect(status()).toMatchObject({ ...expected, stream: "s1", snapshot: "77", bytes: "12345" });
+    await report({ copies: true });
+    expect(services.heartbeats).toHaveLength(2);
+  });
+
+  test("a run whose base backup failed reports the stream that it stored and copied, and sends no heartbeat", async () => {
+    for (const name of ["local", "copied"]) folder.write(`steps/${name}`, table);
+    folder.write("steps/repository", REPOSITORY);
+    folder.write("steps/failed", "database: no answer");
+    await report({ copies: true });
+    expect(status()).toMatchObject({ recoveryPoint: at(8), copied: at(8), failure: "database: no answer" });
+    expect(services.heartbeats).toHaveLength(1);
+  });
 });
 
 test("a failure: alerted once with its reason, the last success stays, no sign of life; then said to be over", async () => {
@@ -74,7 +123,7 @@ test("a failure: alerted once with its reason, the last success stays, no sign o
     }),
   ]);
   expect(services.heartbeats).toHaveLength(1);
-  stored();
+  stored("2026-01-01T12:40:00Z");
   await report();
   expect(services.alerts.slice(1)).toEqual([
     expect.objectContaining({ severity: "info", summary: "the backup works again" }),
@@ -87,6 +136,7 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   ["nothing was collected", (run) => dumped(run), /log of the task collect/],
   ["nothing was stored", (run) => (dumped(run), run.write("steps/collected", "x")), /log of the task restic/],
 ])("a run that was ended before it could say why: %s", async (_what, arrange, expected) => {
+  folder.write("steps/plan", "backup=base\n");
   arrange(folder);
   await report();
   expect(status()?.failure).toMatch(expected);
@@ -108,7 +158,7 @@ test("what a run lacks is alerted when it is new, and is in the status as long a
 
 test("the second copy's recovery point moves only when a copy was made, and goes with the setting", async () => {
   stored();
-  folder.write("steps/copied", "");
+  folder.write("steps/copied", baseRow("b1", RECOVERY_POINT));
   await report({ copies: true });
   expect(status()?.copied).toBe(RECOVERY_POINT);
   folder.remove();
@@ -180,13 +230,30 @@ describe("another repository than before", () => {
     expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
   });
 
+  test.each([true, false])(
+    "each node has its own: a run on the data node and the return are no failures (status of this release: %s)",
+    async (current) => {
+      if (!current) for (const item of ["repositories", "node"]) delete services.variable!.Items[item];
+      await again({}, () => folder.write("steps/node", "server-1"));
+      expect(status()).toMatchObject({
+        node: "server-1",
+        warning: expect.stringContaining("there is no continuous backup"),
+      });
+      await again({}, () => folder.write("steps/repository", REPOSITORY));
+      expect([status()?.failure, status()?.warning, status()?.node]).toEqual([undefined, undefined, "server-2"]);
+      await again();
+      expect(status()?.failure).toContain("is not the one of the runs before");
+    },
+  );
+
   test("where the data moved to another node, the backups did too", async () => {
-    await again({ dataNode: "server-2" });
+    await again({ dataNode: "server-2", backupNode: "server-1" }, () => folder.write("steps/node", "server-1"));
     expect([status()?.repository, services.alerts]).toEqual(["b2".repeat(32), []]);
   });
 
   test("planted: a status of before this was compared, and a repository that was just made", async () => {
     delete services.variable!.Items.repository;
+    delete services.variable!.Items.repositories;
     delete services.variable!.Items.dataNode;
     await again({}, () => folder.write("steps/new-repository", ""));
     await again();

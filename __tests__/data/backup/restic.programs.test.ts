@@ -3,11 +3,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { describeUnless } from "../../systems/terraform/terraform";
+import { resticMissing, ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
-
-const missing = spawnSync("restic", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "restic not found";
 
 async function waitUntil(true_: () => boolean): Promise<void> {
   for (const end = Date.now() + 10_000; !true_();) {
@@ -16,63 +14,23 @@ async function waitUntil(true_: () => boolean): Promise<void> {
   }
 }
 
-describeUnless(missing, "the repository", () => {
+describeUnless(resticMissing(), "the repository", () => {
   let folder: RunFolder;
-  const local = () => join(folder.root, "volume/restic");
-  const copyAt = () => join(folder.root, "s3");
-
+  let task: ResticTask;
   beforeEach(() => {
     folder = new RunFolder();
-    mkdirSync(join(folder.root, "volume"));
-    writeFileSync(join(folder.root, "key"), "the key\n");
-    fill("one");
+    task = new ResticTask(folder);
   });
   afterEach(() => folder.remove());
 
-  function fill(content: string): void {
-    for (const [path, text] of [
-      ["postgres/PG_VERSION", "17\n"],
-      ["postgres/backup_manifest", "{}\n"],
-      ["objects/convex-files/a/b", content],
-      ["objects.jsonl", "{}\n"],
-      ["cluster/nomad.snap", "snap"],
-      ["manifest.json", "{}\n"],
-    ])
-      folder.write(path, text);
-  }
-  const store = (env: Readonly<Record<string, string>> = {}) =>
-    folder.script("sh", RESTIC_SCRIPT, {
-      BACKUP_MOUNT: join(folder.root, "volume"),
-      RESTIC_REPOSITORY: local(),
-      RESTIC_PASSWORD_FILE: join(folder.root, "key"),
-      SNAPSHOT_HOST: "gvfx",
-      SNAPSHOT_TAG: "gvfx",
-      KEEP_LAST: "2",
-      KEEP_DAILY: "1",
-      KEEP_WEEKLY: "1",
-      CHECK_SECONDS: "86400",
-      RUN_SECONDS: "540",
-      RESERVE_MIB: "1",
-      ...env,
-    });
-  /** What the next run begins with. */
-  const nextRun = () => rmSync(join(folder.data, "steps"), { recursive: true });
-  const restic = (repository: string, ...args: string[]) =>
-    spawnSync("restic", ["--no-cache", "-r", repository, "--password-file", join(folder.root, "key"), ...args], {
-      encoding: "utf8",
-    });
-  const snapshots = (repository: string) =>
-    JSON.parse(restic(repository, "snapshots", "--json").stdout) as {
-      readonly tags: string[];
-      readonly hostname: string;
-      readonly paths: string[];
-    }[];
-  const s3 = () => ({
-    S3_REPOSITORY: copyAt(),
-    S3_REGION: "us-east-1",
-    BACKUP_S3_KEY_ID: "id",
-    BACKUP_S3_SECRET_KEY: "s3-secret",
-  });
+  const local = () => task.local;
+  const copyAt = () => task.remote;
+  const s3 = () => task.s3;
+  const fill = (content: string) => task.fill(content);
+  const store = (env: Readonly<Record<string, string>> = {}) => task.start(env);
+  const nextRun = () => task.nextRun();
+  const restic = (repository: string, ...args: string[]) => task.restic(repository, ...args);
+  const snapshots = (repository: string) => task.snapshots(repository);
 
   test("is made where there is none, holds every part of a run, and is checked on the first day only", () => {
     expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("making a new, empty one") });
@@ -85,8 +43,13 @@ describeUnless(missing, "the repository", () => {
       snapshot.tags,
       snapshot.hostname,
       snapshot.paths.map((path) => path.replace(`${folder.data}/`, "")).sort(),
-    ]).toEqual([["gvfx"], "gvfx", ["cluster", "manifest.json", "objects", "objects.jsonl", "postgres"]]);
+    ]).toEqual([
+      ["gvfx", "run:run-1", expect.stringMatching(/^started:.*Z$/), "system:7467700000000000001"],
+      "gvfx",
+      ["cluster", "manifest.json", "objects", "objects.jsonl", "postgres"],
+    ]);
     expect([folder.step("checked"), folder.step("check-failed")]).toEqual(["", undefined]);
+    expect(readdirSync(join(task.volume, "manifests"))).toEqual([`${snapshot.id}.json`]);
     nextRun();
     expect(store()).toMatchObject({ status: 0, stdout: expect.not.stringContaining("making a new") });
     expect(folder.step("checked")).toBeUndefined();
@@ -98,7 +61,9 @@ describeUnless(missing, "the repository", () => {
       expect(store().status).toBe(0);
       nextRun();
     }
-    expect(snapshots(local())).toHaveLength(2);
+    const kept = snapshots(local());
+    expect(kept.map(({ tags }) => tags[1])).toEqual(["run:run-3", "run:run-4"]);
+    expect(readdirSync(join(task.volume, "manifests")).sort()).toEqual(kept.map(({ id }) => `${id}.json`).sort());
   });
 
   test("a task that is started again after it stored does not store twice", () => {
@@ -267,7 +232,7 @@ describeUnless(missing, "the repository", () => {
     // Ends a hanging command after a second, not at its own limit.
     writeFileSync(
       join(bin, "timeout"),
-      `#!/bin/sh\necho "$3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
+      `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
       { mode: 0o755 },
     );
     return { PATH: `${bin}:${process.env.PATH}` };
@@ -291,7 +256,7 @@ describeUnless(missing, "the repository", () => {
     ).toBe(true);
   });
 
-  test("planted: the lock of a run that was killed while it freed space does not stop the next; another run that lives does", async () => {
+  test("planted: the lock of a run that was killed while it freed space does not stop the next; a live run is waited for", async () => {
     expect(store().status).toBe(0);
     nextRun();
     fill("two");
@@ -313,8 +278,9 @@ describeUnless(missing, "the repository", () => {
     const other = spawn("flock", [join(folder.root, "volume/running"), "sleep", "30"], { detached: true });
     try {
       await waitUntil(() => spawnSync("flock", ["-n", join(folder.root, "volume/running"), "true"]).status === 1);
-      expect(store()).toMatchObject({
+      expect(store({ STEP_SECONDS: "1" })).toMatchObject({
         status: 1,
+        stdout: expect.stringContaining("waiting for another run"),
         stderr: expect.stringContaining("another run of this job holds the repository"),
       });
     } finally {
@@ -355,7 +321,10 @@ describeUnless(missing, "the repository", () => {
 
   test("a second copy is made, alike, and follows", () => {
     expect(store(s3())).toMatchObject({ status: 0 });
-    expect([folder.step("copied"), folder.step("copy-failed")]).toEqual(["", undefined]);
+    expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
+      expect.stringContaining(" base run-1 "),
+      undefined,
+    ]);
     nextRun();
     fill("two");
     const { stdout, stderr } = store(s3());
@@ -363,6 +332,17 @@ describeUnless(missing, "the repository", () => {
     expect(snapshots(copyAt())).toHaveLength(2);
     expect(restic(copyAt(), "dump", "latest", `${folder.data}/objects/convex-files/a/b`).stdout).toBe("two");
     expect(restic(copyAt(), "check", "--read-data").status).toBe(0);
+  });
+
+  test("after a total loss the new repository splits files like S3, and S3 keeps the old backups", () => {
+    expect(store(s3()).status).toBe(0);
+    nextRun();
+    rmSync(task.volume, { recursive: true });
+    mkdirSync(task.volume);
+    expect(store(s3()).status).toBe(0);
+    const chunker = (repository: string) => JSON.parse(restic(repository, "cat", "config").stdout).chunker_polynomial;
+    expect(chunker(local())).toBe(chunker(copyAt()));
+    expect(snapshots(copyAt()).map(({ tags }) => tags[1])).toEqual(["run:run-1", "run:run-2"]);
   });
 
   test("a second copy that fails costs the run nothing, and is written down", () => {

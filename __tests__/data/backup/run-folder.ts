@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 export class RunFolder {
   readonly root = mkdtempSync(join(tmpdir(), "gvfx-backup-"));
   readonly data = join(this.root, "alloc/data");
+  readonly steps = join(this.data, "steps");
 
   constructor() {
     mkdirSync(this.data, { recursive: true });
@@ -30,11 +31,11 @@ export class RunFolder {
 
   /** What a step left. */
   step(name: string): string | undefined {
-    const file = join(this.data, "steps", name);
+    const file = join(this.steps, name);
     return existsSync(file) ? readFileSync(file, "utf8") : undefined;
   }
 
-  write(path: string, text: string): string {
+  write(path: string, text: string | Buffer): string {
     const file = join(this.data, path);
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);

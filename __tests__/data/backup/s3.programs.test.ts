@@ -1,13 +1,12 @@
 /** The second copy with a real restic and a real S3 server, MinIO, which the backup's key and address reach as any other. */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsClient } from "aws4fetch";
-import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { describeUnless } from "../../systems/terraform/terraform";
+import { ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
 
 const IMAGE = "pgsty/silo:RELEASE.2026-10-26T00-00-00Z";
@@ -36,6 +35,7 @@ const freePort = () =>
 
 describeUnless(missing(), "the second copy in S3", () => {
   let folder: RunFolder;
+  let task: ResticTask;
   let repository: string;
 
   beforeAll(async () => {
@@ -69,8 +69,7 @@ describeUnless(missing(), "the second copy in S3", () => {
     repository = `s3:${address}/${BUCKET}/production`;
 
     folder = new RunFolder();
-    mkdirSync(join(folder.root, "volume"));
-    writeFileSync(join(folder.root, "key"), "the key\n");
+    task = new ResticTask(folder);
   });
   afterAll(() => {
     docker("rm", "--force", CONTAINER);
@@ -79,30 +78,8 @@ describeUnless(missing(), "the second copy in S3", () => {
 
   /** A run of the job's task, with what it copies. */
   function store(content: string, env: Readonly<Record<string, string>> = {}) {
-    for (const [path, text] of [
-      ["postgres/PG_VERSION", "17\n"],
-      ["postgres/backup_manifest", "{}\n"],
-      ["objects/convex-files/a/b", content],
-      ["objects.jsonl", "{}\n"],
-      ["cluster/nomad.snap", "snap"],
-      ["manifest.json", "{}\n"],
-    ])
-      folder.write(path, text);
-    const settings = {
-      BACKUP_MOUNT: join(folder.root, "volume"),
-      RESTIC_REPOSITORY: join(folder.root, "volume/restic"),
-      RESTIC_PASSWORD_FILE: join(folder.root, "key"),
-      SNAPSHOT_HOST: "gvfx",
-      SNAPSHOT_TAG: "gvfx",
-      KEEP_LAST: "2",
-      KEEP_DAILY: "1",
-      KEEP_WEEKLY: "1",
-      CHECK_SECONDS: "86400",
-      RUN_SECONDS: "540",
-      RESERVE_MIB: "1",
-    };
-    return folder.script("sh", RESTIC_SCRIPT, {
-      ...settings,
+    task.fill(content);
+    return task.start({
       S3_REPOSITORY: repository,
       S3_REGION: "us-east-1",
       BACKUP_S3_KEY_ID: KEY_ID,
@@ -127,11 +104,11 @@ describeUnless(missing(), "the second copy in S3", () => {
       expect({ status, failed: folder.step("copy-failed"), copied: folder.step("copied"), stderr }).toEqual({
         status: 0,
         failed: undefined,
-        copied: "",
+        copied: expect.stringContaining(" base run-1 "),
         stderr: expect.any(String),
       });
       expect(stdout + stderr).not.toContain(SECRET);
-      spawnSync("rm", ["-rf", join(folder.data, "steps")]);
+      task.nextRun();
     }
     expect(JSON.parse(fromS3("snapshots", "--json").stdout)).toHaveLength(2);
     expect(fromS3("dump", "latest", join(folder.data, "objects/convex-files/a/b")).stdout).toBe("two");
@@ -139,11 +116,14 @@ describeUnless(missing(), "the second copy in S3", () => {
   }, 120_000);
 
   test("planted: with a key that S3 refuses the run counts, and says that there is no second copy", () => {
-    const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret" });
+    const began = Date.now();
+    const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret", STEP_SECONDS: "3600" });
+    // Seconds on an idle machine. restic alone would retry for 15 minutes.
+    expect(Date.now() - began).toBeLessThan(90_000);
     expect([status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
       0,
       undefined,
-      expect.stringContaining("no second copy in S3"),
+      expect.stringMatching(/no second copy in S3: .*signature/i),
     ]);
     expect(JSON.parse(fromS3("snapshots", "--json").stdout)).toHaveLength(2);
   }, 120_000);

@@ -1,0 +1,101 @@
+/** The task restic with a real restic. What the tasks database and collect leave for it is a double. */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
+import { dumped } from "./program";
+import type { RunFolder } from "./run-folder";
+
+export const resticMissing = (): string | undefined =>
+  spawnSync("restic", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "restic not found";
+
+export interface Snapshot {
+  readonly id: string;
+  readonly tags: string[];
+  readonly hostname: string;
+  readonly paths: string[];
+}
+
+export class ResticTask {
+  readonly volume: string;
+  readonly local: string;
+  /** A folder that stands for S3. */
+  readonly remote: string;
+  readonly s3: Readonly<Record<string, string>>;
+  private runs = 1;
+
+  constructor(private readonly folder: RunFolder) {
+    this.volume = join(folder.root, "volume");
+    this.local = join(this.volume, "restic");
+    this.remote = join(folder.root, "s3");
+    this.s3 = {
+      S3_REPOSITORY: this.remote,
+      S3_REGION: "us-east-1",
+      BACKUP_S3_KEY_ID: "id",
+      BACKUP_S3_SECRET_KEY: "s3-secret",
+    };
+    mkdirSync(this.volume);
+    writeFileSync(join(folder.root, "key"), "the key\n");
+    this.fill("one");
+  }
+
+  /** The files of a base backup that starts in the given WAL segment. */
+  fill(content: string | Buffer, segment = 2): void {
+    for (const [path, text] of [
+      ["postgres/PG_VERSION", "17\n"],
+      ["postgres/backup_label", `START WAL LOCATION: 0/${segment}000028 (file ${segmentName(segment)})\n`],
+      ["postgres/backup_manifest", "{}\n"],
+      ["objects/convex-files/a/b", content],
+      ["objects.jsonl", "{}\n"],
+      ["cluster/nomad.snap", "snap"],
+      ["manifest.json", "{}\n"],
+    ] as const)
+      this.folder.write(path, text);
+  }
+
+  /** Starts the task, or restarts it within the same run. */
+  start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true } = {}) {
+    this.folder.write("steps/cluster", "");
+    if (databaseAnswers && !existsSync(join(this.folder.steps, "dumped"))) {
+      dumped(this.folder, new Date().toISOString().replace(/\.\d+/, ""));
+      this.folder.write("steps/collected", "");
+    }
+    return this.folder.script("sh", RESTIC_SCRIPT, {
+      NOMAD_ALLOC_ID: `run-${this.runs}`,
+      BACKUP_MOUNT: this.volume,
+      RESTIC_REPOSITORY: this.local,
+      RESTIC_PASSWORD_FILE: join(this.folder.root, "key"),
+      SNAPSHOT_HOST: "gvfx",
+      KEEP_LAST: "2",
+      KEEP_DAILY: "0",
+      KEEP_WEEKLY: "0",
+      KEEP_WAL_SECONDS: "604800",
+      BASE_SECONDS: "86400",
+      MAX_LAG_SECONDS: "120",
+      CHECK_SECONDS: "86400",
+      RUN_SECONDS: "540",
+      NODE: "server-2",
+      DATA_NODE: "server-1",
+      RESERVE_MIB: "1",
+      DATA_NODE_RESERVE_MIB: "2",
+      BALLAST_MIB: "1",
+      ...env,
+    });
+  }
+
+  nextRun(): void {
+    this.runs += 1;
+    rmSync(this.folder.steps, { recursive: true });
+  }
+
+  restic(repository: string, ...args: string[]) {
+    const key = join(this.folder.root, "key");
+    return spawnSync("restic", ["--no-cache", "-r", repository, "--password-file", key, ...args], { encoding: "utf8" });
+  }
+
+  snapshots(repository: string): Snapshot[] {
+    return JSON.parse(this.restic(repository, "--no-lock", "snapshots", "--json").stdout) as Snapshot[];
+  }
+}
+
+export const segmentName = (segment: number): string => `00000001${String(segment).padStart(16, "0")}`;

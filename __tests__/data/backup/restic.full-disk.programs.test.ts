@@ -1,0 +1,47 @@
+/** A backup volume with no free byte, on a small tmpfs. */
+import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdtempSync, rmdirSync, statfsSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { resticMissing, ResticTask } from "./restic-task";
+import { RunFolder } from "./run-folder";
+
+const MIB = 2 ** 20;
+const mount = (at: string): boolean => spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", at]).status === 0;
+const unmount = (at: string): boolean => spawnSync("umount", [at]).status === 0;
+
+function mountMissing(): string | undefined {
+  const at = mkdtempSync(join(tmpdir(), "gvfx-mount-"));
+  const permitted = mount(at) && unmount(at);
+  rmdirSync(at);
+  return permitted ? undefined : "mounting a tmpfs needs root on Linux";
+}
+
+describeUnless(resticMissing() ?? mountMissing(), "a full backup disk", () => {
+  test("is pruned first, and the same run stores its backup", () => {
+    const folder = new RunFolder();
+    const task = new ResticTask(folder);
+    expect(mount(task.volume)).toBe(true);
+    try {
+      for (let run = 0; run < 2; run++) {
+        task.fill(randomBytes(8 * MIB));
+        expect(task.start({ BALLAST_MIB: "20" })).toMatchObject({ status: 0 });
+        task.nextRun();
+      }
+      expect(() => writeFileSync(join(task.volume, "filler"), Buffer.alloc(48 * MIB))).toThrow(/ENOSPC/);
+      expect(statfsSync(task.volume).bavail).toBe(0);
+
+      task.fill("small");
+      // The ballast alone does not free the reserve.
+      expect(task.start({ KEEP_LAST: "1", RESERVE_MIB: "24" })).toMatchObject({ status: 0, stderr: "" });
+      expect(task.snapshots(task.local).map(({ tags }) => tags[1])).toEqual(["run:run-3"]);
+      expect(existsSync(join(task.volume, "ballast"))).toBe(true);
+      expect(task.restic(task.local, "check", "--read-data").status).toBe(0);
+    } finally {
+      unmount(task.volume);
+      folder.remove();
+    }
+  }, 180_000);
+});

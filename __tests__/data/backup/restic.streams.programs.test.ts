@@ -1,0 +1,139 @@
+/** Base backups and stream snapshots with a real restic: what a run decides, links, trims and copies. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { ReceiverDouble } from "./receiver-double";
+import { resticMissing, ResticTask, segmentName, type Snapshot } from "./restic-task";
+import { RunFolder } from "./run-folder";
+
+jest.setTimeout(300_000);
+
+const tag = ({ tags }: Snapshot, prefix: string) => tags.find((text) => text.startsWith(prefix))?.slice(prefix.length);
+const name = (snapshot: Snapshot) => tag(snapshot, "run:") ?? `stream of ${tag(snapshot, "base:")}`;
+
+describeUnless(resticMissing(), "a run beside a stream", () => {
+  let folder: RunFolder;
+  let task: ResticTask;
+  let receiver: ReceiverDouble;
+  beforeEach(() => {
+    folder = new RunFolder();
+    task = new ResticTask(folder);
+    writeFileSync(join(task.volume, "checked"), `${Math.floor(Date.now() / 1000)} 1\n`);
+  });
+  afterEach(async () => {
+    await receiver.stop();
+    folder.remove();
+  });
+
+  const files = (path: string) => readdirSync(join(receiver.folder, path)).sort();
+  const base = () => readFileSync(join(receiver.folder, "base"), "utf8").trim();
+  function run(env: Readonly<Record<string, string>> = {}): string | undefined {
+    expect(task.start(env)).toMatchObject({ status: 0 });
+    expect(["stream-warning", "copy-failed", "check-failed"].map((step) => folder.step(step) ?? "").join("")).toBe("");
+    return /backup=(\w+)/.exec(folder.step("plan")!)?.[1];
+  }
+  /** restic, unless its arguments match the pattern of a shell's `case`. */
+  function intercept(pattern: string, action: string): Readonly<Record<string, string>> {
+    const bin = join(folder.root, "bin");
+    mkdirSync(bin, { recursive: true });
+    const script = `#!/bin/sh\ncase "$*" in ${pattern}) ${action} ;; esac\nPATH=${process.env.PATH} exec restic "$@"\n`;
+    writeFileSync(join(bin, "restic"), script, { mode: 0o755 });
+    return { PATH: `${bin}:${process.env.PATH}` };
+  }
+
+  test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
+    receiver = new ReceiverDouble(task.volume);
+    receiver.mirror("1-old", 600);
+    receiver.mirror("2-recent");
+    const began = new Date().toISOString();
+    expect([run(), base(), folder.step("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
+    expect(files("wal")).toEqual([segmentName(2), segmentName(3), `${segmentName(4)}.partial`]);
+    expect(files("objects")).toEqual(["2-recent", "2-recent.json"]);
+
+    task.nextRun();
+    receiver.mirror("3-new");
+    receiver.write("objects/4-incomplete", "no .json yet");
+    expect(run()).toBe("stream");
+    // Two segments, an object and its description, and the cluster snapshot.
+    expect(JSON.parse(folder.step("stored")!)).toMatchObject({ files_new: 2, files_unmodified: 5 });
+    const [first, stream, ...rest] = task.snapshots(task.local);
+    expect([name(first), name(stream), rest]).toEqual(["run-1", "stream of run-1", []]);
+    expect(tag(first, "stream:")).toBe(receiver.id);
+    expect(tag(first, "from:")! > began).toBe(true);
+    const staged = (path: string) =>
+      task.restic(task.local, "dump", stream.id, join(task.volume, "staged", path)).stdout;
+    expect([JSON.parse(staged("mark.json")).time, folder.step("point")!.trim()]).toEqual(
+      Array(2).fill(tag(stream, "until:")),
+    );
+    expect(staged(`wal/${segmentName(4)}.partial`)).toBe("open");
+    expect(existsSync(join(task.volume, "staged"))).toBe(false);
+
+    task.nextRun();
+    task.fill("two", 3);
+    expect([run({ ...task.s3, BASE_SECONDS: "0" }), base()]).toEqual(["base", "run-3"]);
+    expect(files("wal")).toEqual([segmentName(3), `${segmentName(4)}.partial`]);
+    for (const repository of [task.local, task.remote]) {
+      const all = task.snapshots(repository);
+      expect(all.map(name)).toEqual(["run-1", "run-3", "stream of run-1", "stream of run-3"]);
+      expect(tag(all[2], "until:")! >= tag(all[1], "from:")!).toBe(true);
+    }
+  });
+
+  test("killed after a new base is stored, it has trimmed nothing, and its restart completes the work", () => {
+    receiver = new ReceiverDouble(task.volume);
+    run();
+    task.nextRun();
+    task.fill("two", 3);
+    writeFileSync(join(task.volume, "base-due"), "");
+    // The run's copy of the key is named after the script's process.
+    const kill = `[ ! -e ${folder.steps}/base-summary ] || { kill -KILL $(ls ${folder.root} | sed -n 's/^key\\.//p'); exit 1; }`;
+    expect(task.start(intercept("*gvfx-stream,*", kill)).status).toBeNull();
+    expect([base(), files("wal")[0], folder.step("stored")]).toEqual(["run-1", segmentName(2), undefined]);
+    expect([run(), base(), existsSync(join(task.volume, "base-due"))]).toEqual(["base", "run-2", false]);
+    expect(task.snapshots(task.local).map(name)).toEqual(["run-1", "run-2", "stream of run-1", "stream of run-2"]);
+  });
+
+  test.each([
+    [{ timeline: 2 }, "another Postgres cluster or timeline"],
+    [{ startLsn: "1/0" }, "it began after the base backup"],
+  ])("planted: a stream with %j is not linked", (identity, reason) => {
+    receiver = new ReceiverDouble(task.volume, identity);
+    expect(task.start().status).toBe(0);
+    expect(folder.step("stream-warning")).toContain(reason);
+    expect(task.snapshots(task.local).map((snapshot) => tag(snapshot, "stream:"))).toEqual([undefined]);
+    expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
+  });
+
+  test("the last seconds of a lost data node reach S3 before a base is attempted, and the folder goes only then", async () => {
+    receiver = new ReceiverDouble(task.volume);
+    run();
+    await receiver.stop();
+    const last = new Date().toISOString();
+    receiver.write("mark.json", JSON.stringify({ time: last, lsn: "0/4000200" }));
+
+    // This node has become the data node. Storing the stream fails, and the base backup succeeds.
+    task.nextRun();
+    const here = { DATA_NODE: "server-2" };
+    expect(task.start({ ...here, ...intercept("*gvfx-stream,*", "exit 1") }).status).toBe(0);
+    expect([folder.step("stream-warning"), base()]).toEqual([expect.stringContaining("cannot be stored"), "run-1"]);
+    expect(folder.step("plan")).toBe("backup=base\nreserveMib=2\nstream=\n");
+
+    // Postgres does not answer, so Nomad stops the task while it waits for the base backup.
+    task.nextRun();
+    const bin = join(folder.root, "stopping");
+    mkdirSync(bin);
+    writeFileSync(
+      join(bin, "sleep"),
+      `#!/bin/sh\n[ ! -e ${folder.steps}/plan ] || kill $PPID\nexec /bin/sleep "$@"\n`,
+      { mode: 0o755 },
+    );
+    const stopped = task.start({ ...here, ...task.s3, PATH: `${bin}:${process.env.PATH}` }, { databaseAnswers: false });
+    expect({ ...stopped, stored: folder.step("stored") }).toMatchObject({ status: null, stored: undefined });
+    expect(task.snapshots(task.remote).map((snapshot) => tag(snapshot, "until:") ?? name(snapshot))).toEqual([
+      "run-1",
+      "run-2",
+      last,
+    ]);
+    expect(readdirSync(join(task.volume, "stream"))).toEqual([]);
+  });
+});

@@ -1,0 +1,119 @@
+/** Which snapshots are kept: the job's awk programs on listings in the form of `restic snapshots --json`. */
+import { execFileSync } from "node:child_process";
+import { RETENTION_PROGRAM, TABLE_PROGRAM } from "../../../constructs/jobs/backup-retention";
+
+const HOUR = 3_600;
+const DAY = 24 * HOUR;
+/** A Monday. */
+const START = Date.parse("2026-01-05T00:00:00Z") / 1000;
+const iso = (seconds: number): string => new Date((START + seconds) * 1000).toISOString();
+
+interface Listed {
+  readonly name: string;
+  readonly time: string;
+  readonly tags: readonly string[];
+}
+const legacy = (name: string, at: number, ...more: string[]): Listed => ({
+  name,
+  time: iso(at),
+  tags: ["gvfx", ...more],
+});
+const base = (name: string, at: number, system = "1"): Listed => legacy(name, at, `run:${name}`, `system:${system}`);
+const stream = (of: string, at: number, name = `${of}+`): Listed => ({
+  name,
+  time: iso(at),
+  tags: ["gvfx-stream", "stream:s", `base:${of}`, `until:${iso(at - 1)}`],
+});
+/** A base a day, each with a stream snapshot that reaches the next. */
+const days = (count: number, from = 0): Listed[] =>
+  Array.from({ length: count }, (_, n) => from + n).flatMap((n) => [
+    base(`d${n}`, n * DAY + HOUR),
+    stream(`d${n}`, (n + 1) * DAY + HOUR + 60),
+  ]);
+
+const awk = (input: string, ...args: string[]): string[] =>
+  execFileSync("awk", args, { input, encoding: "utf8" }).split("\n").filter(Boolean);
+function table(snapshots: readonly Listed[]): string[] {
+  const listing = snapshots.map(({ name, time, tags }) => {
+    const id = Buffer.from(name).toString("hex");
+    return { time, tree: "00", paths: ["/a"], uid: 0, tags, summary: { backup_start: time }, id, short_id: "ff" };
+  });
+  return awk(`${JSON.stringify(listing)}\n`, TABLE_PROGRAM);
+}
+function kept(snapshots: readonly Listed[], policy: Readonly<Record<string, string | number>> = {}): string[] {
+  const rows = table(snapshots).sort((a, b) => Number(b.split(" ")[1]) - Number(a.split(" ")[1]));
+  const variables = Object.entries({ keepLast: 2, keepDaily: 0, keepWeekly: 0, keepWal: 2 * DAY, live: "", ...policy });
+  return awk(
+    `${rows.join("\n")}\n`,
+    ...variables.flatMap(([name, value]) => ["-v", `${name}=${value}`]),
+    RETENTION_PROGRAM,
+  ).map((row) => Buffer.from(row.split(" ")[0], "hex").toString());
+}
+
+test.each([
+  "2024-02-29T23:59:59.25Z",
+  "2026-01-01T00:00:00Z",
+  "2026-12-31T01:02:03.5+05:30",
+  "2026-03-01T22:00:00-08:00",
+])("reads the time %s", (time) => {
+  expect(Number(table([{ name: "a", time, tags: ["gvfx"] }])[0].split(" ")[1])).toBe(Date.parse(time) / 1000);
+});
+
+test("an empty listing, and snapshots of other programs, give no rows", () => {
+  expect([table([]), table([{ name: "a", time: iso(0), tags: ["gvfx-other"] }])]).toEqual([[], []]);
+});
+
+test("keeps one stream snapshot per base for keepWal, newest base first and each before its stream", () => {
+  expect(kept([...days(4), stream("d3", 3 * DAY + 2 * HOUR, "superseded")])).toEqual(["d3", "d3+", "d2", "d2+"]);
+});
+
+test("keeps the base whose range contains the start of keepWal", () => {
+  expect(kept([...days(3), base("new", 3 * DAY + HOUR), stream("new", 3 * DAY + 2 * HOUR)])).toEqual([
+    "new",
+    "new+",
+    "d2",
+    "d2+",
+    "d1",
+    "d1+",
+  ]);
+});
+
+test("older bases stay by day and by week, without their streams", () => {
+  expect(kept(days(16), { keepWal: DAY, keepDaily: 3, keepWeekly: 3 })).toEqual(["d15", "d15+", "d14", "d13", "d6"]);
+});
+
+test("keepLast counts bases without a stream, until streams cover keepWal", () => {
+  const old = [legacy("a", 0), legacy("b", 600), base("c", 1200)];
+  expect(kept(old)).toEqual(["c", "b"]);
+  expect(kept([...old, ...days(1)])).toEqual(["d0", "d0+", "c", "b"]);
+  expect(kept([...old, ...days(2)])).toEqual(["d1", "d1+", "d0", "d0+"]);
+});
+
+test("fallback runs do not expire the streams before them", () => {
+  const fallback = [10, 11, 12].map((day) => base(`f${day}`, day * DAY));
+  expect(kept([...days(1), ...fallback])).toEqual(["f12", "f11", "d0", "d0+"]);
+});
+
+test("a platform rebuilt after a month expires nothing", () => {
+  const rebuilt = [base("new", 30 * DAY, "2"), stream("new", 30 * DAY + 600)];
+  expect(kept([...days(2), ...rebuilt])).toEqual(["new", "new+", "d1", "d1+", "d0", "d0+"]);
+});
+
+test("the empty database of a rebuilt platform does not replace the day's backup", () => {
+  const empty = [1, 2, 3].map((n) => base(`e${n}`, n * HOUR, "2"));
+  expect(kept([base("real", 0), ...empty], { keepDaily: 1 })).toEqual(["e3", "e2", "real"]);
+});
+
+test("a base stays while a stream's folder names it", () => {
+  expect(kept(days(4), { keepWal: DAY, live: "d0 " })).toEqual(["d3", "d3+", "d0", "d0+"]);
+});
+
+test("the newest base always stays, and so does a snapshot that the operator has tagged, with its base", () => {
+  const pinned = { ...stream("d0", 2 * HOUR, "pinned"), tags: [...stream("d0", 2 * HOUR).tags, "keep"] };
+  const all = [legacy("audit", 0, "keep"), ...days(2), pinned, base("last", 5 * DAY)];
+  expect(kept(all, { keepLast: 0, keepWal: 0 })).toEqual(["last", "d0", "audit", "pinned"]);
+});
+
+test("a stream snapshot whose base is in the other repository stays for keepWal", () => {
+  expect(kept([stream("old", 0), stream("recent", 3 * DAY), base("b", 4 * DAY)])).toEqual(["b", "recent+"]);
+});
