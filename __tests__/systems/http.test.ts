@@ -2,7 +2,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Duration } from "../../contracts/units";
-import { request } from "../../scripts/systems/http";
+import { request, requestHedged } from "../../scripts/systems/http";
 
 const PIECE = Buffer.alloc(2 ** 20, "a");
 const PIECES = 17;
@@ -13,6 +13,8 @@ const address = () => `http://127.0.0.1:${(server.address() as AddressInfo).port
 beforeAll(async () => {
   server = createServer(async (asked, response) => {
     if (asked.url === "/reset") return asked.socket.resetAndDestroy();
+    if (asked.url === "/silent/key") return;
+    if (asked.url === "/key") return response.end("value");
     let received = 0;
     for await (const chunk of asked) received += (chunk as Buffer).length;
     if (asked.method === "POST") return response.end(String(received));
@@ -42,4 +44,14 @@ test("bytes are sent as they are", async () => {
 
 test("a connection that is reset is an error, which tells that the server may have heard it", async () => {
   await expect(request(`${address()}/reset`)).rejects.toMatchObject({ name: "Unreachable", maybeReceived: true });
+});
+
+test("a hedged read does not wait for a silent server, and fails with the first server's error when none answers", async () => {
+  const patient = { responseTimeout: Duration.minutes(10) };
+  expect((await requestHedged("Nomad", [`${address()}/silent`, address()], "/key", patient)).text).toBe("value");
+  await expect(
+    requestHedged("Nomad", [`${address()}/silent`, `${address()}/silent`], "/key", {
+      responseTimeout: Duration.ms(50),
+    }),
+  ).rejects.toMatchObject({ name: "Unreachable", reason: "timeout" });
 });

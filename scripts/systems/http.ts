@@ -1,6 +1,7 @@
 /** One HTTP request with limits, for the typed clients beside this file. Follows no redirect: a token must not reach another server. */
 import http from "node:http";
 import https from "node:https";
+import { setTimeout as sleep } from "node:timers/promises";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
@@ -211,6 +212,28 @@ export async function requestAny(
   }
   if (skipped) return skipped;
   throw firstError ?? new Unreachable("other", `no address of ${system} is known`);
+}
+
+/** A healthy server on a tailnet has answered a small read by then. */
+const HEDGE_AFTER = Duration.ms(300);
+
+/** Like {@link requestAny}, for a small read: it asks the next server without waiting for a silent one to time out. */
+export async function requestHedged(
+  system: string,
+  addresses: readonly string[],
+  path: string,
+  options: RequestOptions,
+): Promise<HttpResponse> {
+  if (addresses.length < 2) return requestAny(system, addresses, path, options);
+  const answered = new AbortController();
+  const signal = AbortSignal.any([answered.signal, ...(options.signal ? [options.signal] : [])]);
+  const attempts = addresses.map(async (address, n) => {
+    if (n > 0) await sleep(n * HEDGE_AFTER.milliseconds, undefined, { signal });
+    return requestAny(system, [address], path, { ...options, signal });
+  });
+  return Promise.any(attempts)
+    .catch(() => attempts[0])
+    .finally(() => answered.abort());
 }
 
 /** A POST that may have reached a server is never sent again: it may have taken effect. */

@@ -24,7 +24,9 @@ export async function listAction(
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
   const newest = newestPoint(backups);
-  const recoveryPoint = newest ? recoveryTime(newest) : null;
+  // A base backup alone holds less than its snapshot's time says.
+  const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
+  const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;
   if (json)
     write(

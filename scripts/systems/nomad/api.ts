@@ -5,7 +5,15 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { isRetryable, json, requestAny, requireOk, type HttpResponse, type TransportOptions } from "../http";
+import {
+  isRetryable,
+  json,
+  requestAny,
+  requestHedged,
+  requireOk,
+  type HttpResponse,
+  type TransportOptions,
+} from "../http";
 import {
   allocationsSchema,
   nodesSchema,
@@ -29,6 +37,8 @@ export interface NomadRequest {
   /** PUT is idempotent and may be retried; Nomad accepts it wherever it accepts POST. @default "GET" */
   readonly method?: "GET" | "PUT" | "POST" | "DELETE";
   readonly body?: unknown;
+  /** For a small GET that should not wait for a lost server. @default false */
+  readonly hedged?: boolean;
 }
 
 /** Short, so that an unreachable server fails over quickly. */
@@ -101,9 +111,10 @@ export class NomadApi {
     }
   }
 
-  private sendToAny(path: string, { method = "GET", body }: NomadRequest): Promise<HttpResponse> {
+  private sendToAny(path: string, { method = "GET", body, hedged }: NomadRequest): Promise<HttpResponse> {
     const { addresses, namespace, token, transport } = this.endpoint;
-    return requestAny("Nomad", addresses, `${path}${path.includes("?") ? "&" : "?"}namespace=${namespace}`, {
+    const send = hedged ? requestHedged : requestAny;
+    return send("Nomad", addresses, `${path}${path.includes("?") ? "&" : "?"}namespace=${namespace}`, {
       ...(addresses.length > 1 ? { connectTimeout: FAILOVER_TIMEOUT } : {}),
       ...transport,
       method,

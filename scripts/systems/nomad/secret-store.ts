@@ -32,7 +32,8 @@ export class NomadSecretStore implements SecretStore {
   }
 
   async read(path: string): Promise<StoredSecret | undefined> {
-    const response = await this.api.send(`/v1/var/${secretVariable(path)}`);
+    // A restore reads its keys while the data node, often the first server, is lost.
+    const response = await this.api.send(`/v1/var/${secretVariable(path)}`, { hedged: true });
     if (response.status === 404) return undefined;
     if (response.status === 403) throw await this.explainDenial(path, "read");
     const { Items, ModifyIndex } = storedSchema.parse(requireJson(response, `Nomad's ${secretVariable(path)}`));
