@@ -1,5 +1,5 @@
 /** `gvfx data backups`: the recoverable ranges, the lag, and the base backups. */
-import { formatColumns, formatElapsed, pluralize } from "../../command/format";
+import { formatColumns, pluralize } from "../../command/format";
 import type { ActionContext } from "./command";
 import { newestPoint } from "./points";
 import { findBackups, readManifests } from "./points-source";
@@ -53,4 +53,4 @@ export async function listAction(
   return bases.length > 0 ? 0 : 1;
 }
 
-const formatLag = (seconds: number): string => (seconds < 3_600 ? formatElapsed : age)(seconds * 1_000);
+const formatLag = (seconds: number): string => (seconds < 600 ? `${seconds.toFixed(1)} s` : age(seconds * 1_000));
