@@ -4,6 +4,7 @@
 /** Program tests that are too slow for every commit, or that test the lab's doubles and rendered pages. */
 const SCHEDULED_PROGRAMS = [
   "data/backfill/",
+  "data/backup/mirror.",
   "data/backup/restic.",
   "data/backup/s3.",
   "data/convex/",
@@ -35,6 +36,8 @@ module.exports = {
     faults: labSet("egress", "failures", "singleton"),
     recovery: labSet("recovery"),
     data: labSet("backfill", "backup", "move", "pairs"),
+    "data-loss": { script: "test:data-loss" },
+    "total-loss": { script: "test:total-loss" },
     cutover: labSet("procedure"),
     rollout: labSet("rollout", "upgrade"),
     rotation: labSet("rotation"),

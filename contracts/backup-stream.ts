@@ -8,7 +8,7 @@ import { BACKUP_MOUNT, RUN_FOLDER } from "./backup";
 
 /** Below the backup volume: one folder per stream, named by its id. */
 export const STREAMS_FOLDER = "stream";
-/** In STREAMS_FOLDER: the id of the stream that is being received. */
+/** In STREAMS_FOLDER: the id of the stream that is being received. Other files there are the receiver's and the mirror's own. */
 export const CURRENT_STREAM_FILE = "current";
 
 /** In a stream's folder. Every file but those in `wal` is replaced atomically. */
@@ -34,7 +34,7 @@ const lsn = z.string().regex(/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/);
 
 export const streamIdentitySchema = z.object({
   version: z.literal(1),
-  /** Lowercase letters and digits. Ids sort by the time at which their streams began. */
+  /** When the stream began, in UTC: YYYYMMDDHHMMSS. */
   id: z.string().regex(/^[0-9a-z]+$/),
   systemIdentifier: z.string().regex(/^\d+$/),
   timeline: z.number().int().positive(),

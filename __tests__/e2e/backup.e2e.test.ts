@@ -1,18 +1,18 @@
 /** Backups by the job, and restores by the commands: rehearsed, in place, and what was deleted while a row still named it. */
 import { AwsClient } from "aws4fetch";
 import { kvPaths } from "../../contracts/kv";
-import { CONVEX_BUCKETS, serviceName } from "../../contracts/services";
+import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
 import type { RestoreReport } from "../../scripts/data/restore/report";
 import { APP_JOBS } from "../../scripts/data/restore/types";
 import { describeUnless } from "../systems/terraform/terraform";
-import { A_BACKUP, backup, type Fingerprint } from "./backups";
+import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./backups";
+import { callConvex, readFile } from "./convex-writer";
 import {
   access,
   askApp,
   askConsul,
-  CONVEX,
   eventually,
   environment,
   gvfxData,
@@ -24,8 +24,11 @@ import {
   namespace,
   nomadJson,
   query,
+  running,
 } from "./lab-fixture";
+import { readAlerts } from "./received-alerts";
 
+/** Of a run of gvfx-backup, and so of the off-site copy. */
 const RECOVERY_POINT_GOAL = Duration.minutes(15);
 const RECOVERY_TIME_GOAL = Duration.minutes(3);
 const { workerOwner } = kvPaths(namespace);
@@ -49,28 +52,6 @@ async function secret(path: string): Promise<Readonly<Record<string, string>>> {
   return (JSON.parse(answer.text) as { data: { data: Record<string, string> } }).data.data;
 }
 
-/** A public function of Convex that writes. */
-async function convex<T>(kind: "mutation" | "action", path: string, args: unknown): Promise<T> {
-  const answer = await request(`${CONVEX}/api/${kind}`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ path, args, format: "json" }),
-  });
-  const {
-    status: outcome,
-    value,
-    errorMessage,
-  } = JSON.parse(answer.text) as { status: string; value: T; errorMessage?: string };
-  if (outcome !== "success") throw new Error(`${path}: ${errorMessage}`);
-  return value;
-}
-
-/** What a stored file holds; undefined when there is none. */
-async function stored(storageId: string): Promise<string | undefined> {
-  const url = await query<string | null>("storage:getFileUrl", { storageId });
-  return url === null ? undefined : (await request(`${CONVEX}${new URL(url).pathname}`)).text;
-}
-
 const countTrades = async (): Promise<number> => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
 
 describeUnless(dataTestsMissing(), "backup and restore", () => {
@@ -85,7 +66,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     await eventually(60, async () => expect((await gvfxLease<{ holder?: unknown }>("status")).exit).toBe(1));
     mark = new Date().toISOString();
     file = (
-      await convex<{ storageId: string }>("action", "storage:storeTextFile", {
+      await callConvex<{ storageId: string }>("action", "storage:storeTextFile", {
         content: MODEL,
         contentType: "text/plain",
       })
@@ -127,7 +108,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   test(
     "a run stores everything, with the clusters' snapshots and what was deleted a moment before, and says so where the guardian looks",
     async () => {
-      const written = await backup();
+      const written = await baseBackup();
       expect(written.warning).toBeUndefined();
       const { points } = await json<{
         points: readonly {
@@ -169,7 +150,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     );
     expect([report.verdict, report.problems]).toEqual(["proven", []]);
     expect(report.recoverySeconds).toBeLessThan(RECOVERY_TIME_GOAL.seconds);
-    expect(report.recoveryPointAgeSeconds).toBeLessThan(RECOVERY_POINT_GOAL.seconds);
+    expect(report.recoveryPointAgeSeconds).toBeLessThanOrEqual(10);
     const backups = environment.nodes.find(({ name }) => name !== environment.dataPlane.node)!;
     expect(
       (
@@ -187,13 +168,13 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       select: ["id"],
       limit: 5,
     });
-    await convex("mutation", "data:write", {
+    await callConvex("mutation", "data:write", {
       table: "ingestion_runs",
       action: "delete",
       filters: [{ field: "id", op: "in", value: gone.data.map(({ id }) => id) }],
     });
-    await convex("mutation", "storage:deleteFile", { storageId: file });
-    expect(await stored(file)).toBeUndefined();
+    await callConvex("mutation", "storage:deleteFile", { storageId: file });
+    expect(await readFile(file)).toBeUndefined();
     expect(await json<Fingerprint>(["fingerprint"])).not.toEqual(before);
 
     const report = await json<RestoreReport>(["restore", "--in-place", "--snapshot", taken, "--confirm", "lab"]);
@@ -205,7 +186,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     const after = await json<Fingerprint>(["fingerprint"]);
     expect(after.convex).toEqual(before.convex);
     expect(report.convex).toEqual(before.convex);
-    expect(await stored(file)).toBe(MODEL);
+    expect(await readFile(file)).toBe(MODEL);
 
     // What trades stays stopped until it is told to start.
     const appIsStopped = async () =>
@@ -220,6 +201,33 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     expect(await appIsStopped()).toEqual([false, false]);
   }, 600_000);
 
+  test("a dropped table comes back by a restore to the second before", async () => {
+    await awaitStream();
+    const [stream, began] = [(await streamStatus()).stream, new Date()];
+    await askApp("CREATE TABLE dropped AS SELECT n FROM generate_series(1, 1000) AS n");
+    // The last row is committed two seconds before the drop.
+    const [secondBefore] = await askApp(`BEGIN; INSERT INTO dropped VALUES (1001); COMMIT;
+      BEGIN; SELECT FROM pg_sleep(2); DROP TABLE dropped; SELECT clock_timestamp() - interval '1 second'; COMMIT;
+      CREATE TABLE later ()`).then((lines) => lines.filter((line) => /^\d{4}-/.test(line)));
+    await awaitStream();
+
+    const restoreTo = (time: string) => ["restore", "--in-place", "--to", time, "--confirm", "lab"];
+    const before = await running(JOBS.api);
+    for (const refused of [secondBefore.replace(/\+00$/, ""), "2020-01-01T00:00:00Z"])
+      expect((await gvfxData(restoreTo(refused), [1, 2])).said).toContain("Fix:");
+    expect((await running(JOBS.api)).map(({ ID }) => ID)).toEqual(before.map(({ ID }) => ID));
+
+    const report = await json<RestoreReport>(restoreTo(secondBefore));
+    expect([report.verdict, report.problems]).toEqual(["proven", []]);
+    await gvfxData(["restore", "--start"]);
+    expect(await askApp("SELECT count(*), max(n), to_regclass('later') FROM dropped")).toEqual(["1001|1001|"]);
+    await askApp("DROP TABLE dropped");
+
+    // The restored history gets a stream and a base backup of its own, without a page.
+    await awaitStream({ other: stream });
+    expect((await readAlerts(began)).filter(({ summary }) => /WAL chain/i.test(summary))).toEqual([]);
+  }, 900_000);
+
   test(
     "taken at a random moment of a load that stores and deletes files, it has every file that its rows name",
     async () => {
@@ -231,14 +239,14 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
         while (!over.signal.aborted) {
           kept.push(
             (
-              await convex<{ storageId: string }>("action", "storage:storeTextFile", {
+              await callConvex<{ storageId: string }>("action", "storage:storeTextFile", {
                 content: `${MODEL} ${name} ${(counted.stored += 1)}`,
                 contentType: "text/plain",
               })
             ).storageId,
           );
           if (kept.length <= FILES_AT_ONCE) continue;
-          await convex("mutation", "storage:deleteFile", { storageId: kept.shift()! });
+          await callConvex("mutation", "storage:deleteFile", { storageId: kept.shift()! });
           counted.deleted += 1;
         }
       };
@@ -251,7 +259,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       } finally {
         over.abort();
         await writers;
-        for (const storageId of kept) await convex("mutation", "storage:deleteFile", { storageId });
+        for (const storageId of kept) await callConvex("mutation", "storage:deleteFile", { storageId });
       }
       process.stderr.write(
         `under load: ${counted.stored} files stored, ${counted.deleted} deleted, ${report.references} references restored\n`,

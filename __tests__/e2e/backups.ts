@@ -1,7 +1,9 @@
 /** Runs of the backup's job, for the tests that restore. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { STREAM_STATUS_VARIABLE, type StreamStatus } from "../../contracts/backup-stream";
 import { JOBS } from "../../contracts/services";
-import { askNomad, eventually, namespace, nomadJson } from "./lab-fixture";
+import { nodeWithoutData } from "../../environments/schema";
+import { askNomad, environment, eventually, inMachine, namespace, nomadJson } from "./lab-fixture";
 
 /** A run's pull, copy and store, seconds; four times what it takes on two idle cores. */
 export const A_BACKUP = 180;
@@ -12,9 +14,24 @@ export interface Fingerprint {
   readonly tables: readonly unknown[];
 }
 
-async function status(): Promise<Readonly<Record<string, string>>> {
-  const answer = await askNomad(`/v1/var/${BACKUP_STATUS_VARIABLE}?namespace=${namespace}`);
+async function readVariable(path: string): Promise<Readonly<Record<string, string>>> {
+  const answer = await askNomad(`/v1/var/${path}?namespace=${namespace}`);
   return answer.status === 200 ? (JSON.parse(answer.text) as { Items: Record<string, string> }).Items : {};
+}
+
+export const backupStatus = () => readVariable(BACKUP_STATUS_VARIABLE);
+export const streamStatus = (): Promise<StreamStatus> => readVariable(STREAM_STATUS_VARIABLE);
+
+/** Waits until what is committed by now can be restored. @param other id of a stream that does not count */
+export async function awaitStream({ seconds = A_BACKUP, other = "" } = {}): Promise<void> {
+  const now = Date.now();
+  await eventually(seconds, async () => {
+    const { stream, base, until = "" } = await streamStatus();
+    expect(stream).not.toBe(other);
+    expect(base).toBeTruthy();
+    expect(Date.parse(until)).toBeGreaterThan(now);
+    expect((await backupStatus()).stream).toBe(stream);
+  });
 }
 
 /** Runs the job now, as an operator would. @returns what it wrote */
@@ -26,15 +43,23 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
       )
     ).filter(({ Status }) => Status !== "dead");
   await eventually(A_BACKUP, async () => expect(await children()).toEqual([]));
-  const before = await status();
+  const before = await backupStatus();
   expect(
     (await askNomad(`/v1/job/${JOBS.backup}/periodic/force?namespace=${namespace}`, { method: "PUT" })).status,
   ).toBe(200);
   let after = before;
   await eventually(A_BACKUP, async () => {
-    after = await status();
+    after = await backupStatus();
     // The reason of an earlier failure stays beside it.
     expect([after.lastSuccess !== before.lastSuccess, after.lastFailure]).toEqual([true, before.lastFailure]);
   });
   return after;
+}
+
+/** Runs the job now, and has it take a base backup. */
+export async function baseBackup(): Promise<Readonly<Record<string, string>>> {
+  await awaitStream();
+  const { name, volumesRoot } = nodeWithoutData(environment);
+  await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/base-due`);
+  return backup();
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
-import { backup } from "./backups";
+import { awaitStream } from "./backups";
 import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy, query } from "./lab-fixture";
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
@@ -14,7 +14,7 @@ export const RESTORE_PAGE = "docs/restore.md";
 export const MOVED = "lab-without-server-1";
 const MOVED_CONVEX = "http://127.0.0.1:23310";
 const MOVED_API = "http://127.0.0.1:28787";
-/** From the start of the restore until Convex answers, in seconds. */
+/** From the operator's first command until the API serves the restored data, in seconds. */
 const RTO = 180;
 
 export interface DataNodeLoss {
@@ -29,7 +29,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
 }> {
   // As after a cutover: the gateway must lead to the platform's API, not to legacy's.
   await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
-  // A row that only the newest backup holds.
+  // A row that only the stream holds.
   const marker = `written at ${new Date().toISOString()}`;
   await eventually(60, async () => {
     await killSwitch({ enabled: true, reason: marker });
@@ -37,8 +37,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
       data: [{ kill_switch_reason: marker }],
     });
   });
-  await backup();
-  await killSwitch({ enabled: false });
+  await awaitStream();
   await gvfxLab("break", "kill", "server-1");
   await afterKill?.(new Date());
 
@@ -46,22 +45,30 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   const scratch = mkdtempSync(join(tmpdir(), "gvfx-runbook-"));
   const values = { FILE: join(scratch, "export.zip") };
   const outputs = new Map<string, string>();
-  const began = Date.now();
+  let began = Date.now();
   let recoverySeconds = Infinity;
+  /** For the test's own checks, which are no step of the runbook. */
+  const untimed = async (work: () => Promise<unknown>) => {
+    const start = Date.now();
+    await work();
+    began += Date.now() - start;
+  };
   try {
     for (const step of stepsIn(operator.section(RESTORE_PAGE, "The data node is gone"))) {
       for (const command of commandsIn(step)) outputs.set(command, await operator.run(command, { values }));
       if (step.includes("`dataPlane.node")) operator = await restoreOperator(MOVED);
-      if (step.includes("--in-place")) {
-        // Out of order, both are refused at once, and the next step still works.
-        expect(await operator.run(`${GVFX} data restore --start`, { accept: [1] })).toContain("deploy data-plane");
-        expect(await operator.run(`${GVFX} deploy app --alone`, { accept: [1] })).toContain("a restore in place");
-      }
+      // Out of order, both are refused at once, and the next step still works.
+      if (step.includes("--in-place"))
+        await untimed(async () => {
+          expect(await operator.run(`${GVFX} data restore --start`, { accept: [1] })).toContain("deploy data-plane");
+          expect(await operator.run(`${GVFX} deploy app --alone`, { accept: [1] })).toContain("a restore in place");
+        });
       if (step.includes("deploy data-plane")) {
         expect((await request(`${MOVED_CONVEX}/version`)).status).toBe(200);
-        recoverySeconds = (Date.now() - began) / 1_000;
+        await untimed(async () => outputs.set("fingerprint", await operator.run(`${GVFX} data fingerprint`)));
       }
-      if (step.includes("(#before-trading-goes-on)")) await resumeTrading(operator, marker);
+      if (step.includes("(#before-trading-goes-on)"))
+        recoverySeconds = ((await resumeTrading(operator, marker)) - began) / 1_000;
       if (step.includes("`CONVEX_URL`")) {
         const { convexUrl, envFiles } = environment.dataMove;
         await onLegacy(`sed -i 's|${convexUrl}|${operator.env.dataMove.convexUrl}|' ${envFiles.join(" ")}`);
@@ -80,7 +87,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   expect(await claimKinds()).not.toContain("restore");
   expect(await operator.awaitChecks([`${GVFX} lease status`], 90)).toContain("server-2");
   expect((await request("http://127.0.0.1:29090/-/healthy")).status).toBe(200);
-  process.stderr.write(`  data node lost: Convex answered after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
+  process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
   expect(recoverySeconds).toBeLessThan(RTO);
   return { environment: MOVED, convexUrl: MOVED_CONVEX };
 }
@@ -89,6 +96,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
 export async function replaceDataNode(): Promise<{ environment: string }> {
   const operator = new Operator(MOVED);
   await replaceMachines(operator, ["server-1"]);
+  await awaitStream();
   await operator.awaitChecks([`${GVFX} data backups --from server-1`], 180);
   return { environment: MOVED };
 }
@@ -104,18 +112,22 @@ export async function claimKinds(): Promise<string[]> {
   return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
 }
 
-async function resumeTrading(operator: Operator, marker: string): Promise<void> {
+/** @returns when the API first answered with restored data */
+async function resumeTrading(operator: Operator, marker: string): Promise<number> {
+  let servedAt = Infinity;
   for (const step of stepsIn(operator.section(RESTORE_PAGE, "Before trading goes on"))) {
     await operator.runAll(commandsIn(step));
     if (step.includes("/kill-switch")) {
+      await eventually(60, async () => expect(await killSwitch()).toEqual({ enabled: true, reason: marker }));
+      servedAt = Date.now();
       expect(JSON.parse(await operator.run(`${GVFX} lease status --json`, { accept: [1] }))).toMatchObject({
         verdict: "nobody",
       });
-      await eventually(60, async () => expect(await killSwitch()).toEqual({ enabled: true, reason: marker }));
       await killSwitch({ enabled: true, reason: "restore" });
     }
   }
   await killSwitch({ enabled: false });
+  return servedAt;
 }
 
 /** Sets an agent's kill switch through the API, or reads it. */
