@@ -53,6 +53,7 @@ connect() {
   { rm -f "$work/commands" "$work/answers" && mkfifo "$work/commands" "$work/answers"; } || fail "cannot create pipes in $work"
   psql --no-psqlrc --no-password --quiet --tuples-only --no-align --dbname="$CONNECTION replication=true" \
     <"$work/commands" >"$work/answers" 2>&1 &
+  session=$!
   exec 3>"$work/commands" 4<"$work/answers"
 }
 
@@ -263,15 +264,13 @@ advance_marks() {
   done
 }
 
-stop_children() { # SIGNAL
-  local child
-  for child in $(jobs -p); do kill "-$1" "$child"; done
-  wait
+stop_process() { # SIGNAL [PID]
+  [[ -n ${2-} ]] && kill "-$1" "$2" && wait "$2"
 } 2>/dev/null
 
 receive() {
   # KILL also ends a frozen process, and loses nothing: what was reported is flushed.
-  trap 'stop_children KILL' EXIT
+  trap 'stop_process KILL "${receiver-}"; stop_process KILL "${session-}"' EXIT
   trap 'exit 0' TERM
   trap '' PIPE
   mkdir -p "$STREAMS_FOLDER"
@@ -298,10 +297,11 @@ mkdir -p "$STREAMS_FOLDER" && chmod 700 "$STREAMS_FOLDER" || exit
 exec 9>"$STREAMS_FOLDER/receiver.lock"
 flock 9 || exit
 work=$(mktemp -d) || exit
-trap 'stop_children TERM; rm -rf "$work"' EXIT
+trap 'stop_process TERM "${attempt-}"; rm -rf "$work"' EXIT
 trap 'exit 0' TERM INT
 # An outage is waited out here, so that it uses up none of Nomad's restart attempts.
 while :; do
   receive &
-  wait $! || sleep 2
+  attempt=$!
+  wait "$attempt" || sleep 2
 done

@@ -98,7 +98,7 @@ describe("holders", () => {
         (volume) => volume.Source,
       ),
     );
-    expect(Object.keys(labelled(rules("gvfx-deployer"), "host_volume", "capabilities")).sort()).toEqual(mounted.sort());
+    expect(Object.keys(labelled(rules("gvfx-deployer"), "host_volume", "capabilities")).sort()).toEqual([...new Set(mounted)].sort());
   });
 
   test("the operator also drains, reads logs, executes and restarts, and only reads the ledger and how the backup went", () => {
@@ -121,6 +121,7 @@ describe("holders", () => {
       ...variables(rules("gvfx-deployer")),
       "gvfx/cutover/*": ["read"],
       "gvfx/backup/status": ["read"],
+      "gvfx/backup/stream": ["read"],
     });
   });
 
@@ -145,6 +146,7 @@ describe("holders", () => {
       "gvfx/cutover/guardian/*": ["read", "write"],
       "gvfx/guardian/incidents": ["read", "write"],
       "gvfx/backup/status": ["read"],
+      "gvfx/backup/stream": ["read"],
     });
     expect(only(granted, "node").fields).toEqual({ policy: "read" });
     expect(new Set(granted.map(({ type }) => type))).toEqual(new Set(["namespace", "host_volume", "node"]));
@@ -157,6 +159,14 @@ describe("holders", () => {
       "write gvfx/cutover/guardian/*",
       "write gvfx/guardian/incidents",
     ]);
+  });
+
+  test("the backup stream writes its own status and forces periodic jobs, and nothing else", () => {
+    const name = "gvfx-status-backup-stream";
+    expect(named(resource, "nomad_acl_policy", name).job_acl).toEqual({ namespace: "gvfx", job_id: "gvfx-backup-stream" });
+    expect(rules(name)).toHaveLength(1);
+    expect(capabilities(name)).toEqual(["list-jobs", "force-periodic-job"]);
+    expect(variables(rules(name))).toEqual({ "gvfx/backup/stream": ["read", "write"] });
   });
 
   test.each<[string, NomadRules, string]>([

@@ -246,7 +246,7 @@ test("property: for any replicas and resources, only the replicated jobs have mo
         expect(Count).toBe(
           ["api", "frontend", "rlService"].includes(key)
             ? replicas
-            : ["gateway", "images"].includes(key)
+            : ["gateway", "backupStream", "images"].includes(key)
               ? undefined
               : 1,
         );

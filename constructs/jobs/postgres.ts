@@ -49,6 +49,18 @@ export function convexDatabase(instance: string): string {
   return instance.replace(/-/g, "_");
 }
 
+/** What the continuous backup needs of the server. */
+export function walArguments(maxSlotWal: Size): string[] {
+  return [
+    // A stopped receiver loses its slot before it fills the disk.
+    "-c",
+    `max_slot_wal_keep_size=${maxSlotWal.mib}MB`,
+    // Full-page images are the part of the WAL that grows with the database's size rather than with the writes.
+    "-c",
+    "wal_compression=on",
+  ];
+}
+
 export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
   const image = imageReference(env.images.postgres, lock.postgres);
   const { maxConnections, sharedBuffers } = env.dataPlane.postgres;
@@ -64,12 +76,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       `shared_buffers=${sharedBuffers.mib}MB`,
       "-c",
       "hba_file=/local/pg_hba.conf",
-      // A stopped receiver loses its slot before it fills the disk.
-      "-c",
-      `max_slot_wal_keep_size=${env.dataPlane.backup.maxSlotWal.mib}MB`,
-      // Full-page images are the part of the WAL that grows with the database's size rather than with the writes.
-      "-c",
-      "wal_compression=on",
+      ...walArguments(env.dataPlane.backup.maxSlotWal),
     ],
     ports: ["postgres"],
     env: {

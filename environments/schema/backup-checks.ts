@@ -1,6 +1,7 @@
 /** What the settings of a backup have to do with each other, and with the rest of the environment. */
+import { STREAM_REPORT_SECONDS } from "../../contracts/backup-stream";
 import { cronEvery } from "../../contracts/schedule";
-import { Duration } from "../../contracts/units";
+import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
@@ -8,9 +9,13 @@ import type { Finding } from "./cross-checks";
 const SHORTEST_INTERVAL = Duration.minutes(5);
 /** For the run that makes good what the one before it failed at: what follows its copy may last as long as an interval. */
 const RUN = Duration.minutes(10);
-/** What a loss of the data node may cost at most: an interval, and what of a run is before its copy is stored. */
+/** What a loss of the data node may cost at most while there is no stream: an interval, and what of a run is before its copy is stored. */
 const MOST_LOST = Duration.minutes(15);
 const STORED_AFTER = Duration.minutes(5);
+/** Two WAL segments: with less, every switch to a new segment could break the chain. */
+const SMALLEST_SLOT_WAL = Size.mebibytes(32);
+/** The stream's status may be one report old, and one report may fail. */
+const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
 const AT = "dataPlane.backup";
 
@@ -20,7 +25,7 @@ export function backupFindings({
   lab,
 }: Pick<Environment, "dataPlane" | "vault" | "lab">): Finding[] {
   const { clusterSnapshots } = backup;
-  const findings: Finding[] = [...intervalFindings(backup)];
+  const findings: Finding[] = [...intervalFindings(backup), ...streamFindings(backup)];
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
     findings.push({
       path: `${AT}.objectRetention`,
@@ -50,6 +55,35 @@ export function backupFindings({
     if (authority && !vault.address.startsWith("https:"))
       findings.push({ path, message: `is given, but vault.address ${vault.address} is not https; remove it` });
   }
+  return findings;
+}
+
+function streamFindings({ interval, baseEvery, keepWal, maxSlotWal, maxLag }: Environment["dataPlane"]["backup"]): Finding[] {
+  const findings: Finding[] = [];
+  if (interval.isLongerThan(baseEvery))
+    findings.push({
+      path: `${AT}.baseEvery`,
+      message: `${baseEvery} is shorter than the interval ${interval}: a base backup is part of a run`,
+      example: "24h",
+    });
+  if (baseEvery.isLongerThan(keepWal))
+    findings.push({
+      path: `${AT}.keepWal`,
+      message: `${keepWal} is shorter than baseEvery ${baseEvery}: a restore needs all WAL since its base backup`,
+      example: baseEvery.toString(),
+    });
+  if (maxSlotWal.bytes < SMALLEST_SLOT_WAL.bytes)
+    findings.push({
+      path: `${AT}.maxSlotWal`,
+      message: `${maxSlotWal} is less than two WAL segments (${SMALLEST_SLOT_WAL}): the WAL chain would break with a healthy receiver`,
+      example: "4GiB",
+    });
+  if (SHORTEST_LAG.isLongerThan(maxLag))
+    findings.push({
+      path: `${AT}.maxLag`,
+      message: `${maxLag} is shorter than ${SHORTEST_LAG}: the stream reports every ${STREAM_REPORT_SECONDS} s, so one late report would be an alert`,
+      example: "2m",
+    });
   return findings;
 }
 

@@ -42,13 +42,14 @@ export class PostgresServer {
     readonly data: string,
     readonly port: number,
     private readonly owner: { uid?: number; gid?: number },
+    private readonly args: readonly string[],
   ) {}
 
-  /** Makes a cluster and starts it. */
-  static async create(): Promise<PostgresServer> {
+  /** Makes a cluster and starts it. @param args further arguments of the server */
+  static async create(args: readonly string[] = []): Promise<PostgresServer> {
     const root = mkdtempSync(join(tmpdir(), "gvfx-postgres-"));
     const owner = process.getuid?.() === 0 ? { uid: number("-u"), gid: number("-g") } : {};
-    const server = new PostgresServer(root, join(root, "data"), await freePort(), owner);
+    const server = new PostgresServer(root, join(root, "data"), await freePort(), owner, args);
     chmodSync(root, 0o755);
     mkdirSync(server.data, { mode: 0o700 });
     writeFileSync(join(root, "password"), "superuser-secret\n", { mode: 0o644 });
@@ -74,12 +75,12 @@ export class PostgresServer {
   async on(folder: string): Promise<PostgresServer> {
     spawnSync("chown", ["-R", `${this.owner.uid ?? ""}`, folder]);
     chmodSync(folder, 0o700);
-    const other = new PostgresServer(this.root, folder, await freePort(), this.owner);
+    const other = new PostgresServer(this.root, folder, await freePort(), this.owner, this.args);
     await other.start(folder);
     return other;
   }
 
-  private async start(folder: string): Promise<void> {
+  async start(folder: string = this.data): Promise<void> {
     const said: string[] = [];
     this.child = spawn(
       "postgres",
@@ -96,6 +97,7 @@ export class PostgresServer {
         `hba_file=${this.root}/pg_hba.conf`,
         "-c",
         "fsync=off",
+        ...this.args,
       ],
       { ...this.owner, env: { PATH: POSTGRES_PATH }, stdio: ["ignore", "ignore", "pipe"] },
     );
@@ -155,12 +157,13 @@ export class PostgresServer {
     return stdout.trim();
   }
 
-  async stop(): Promise<void> {
+  /** @param signal SIGQUIT leaves the data folder as a crash does */
+  async stop(signal: "SIGINT" | "SIGQUIT" = "SIGINT"): Promise<void> {
     const { child } = this;
     if (!child || child.exitCode !== null) return;
     await new Promise((resolve) => {
       child.once("exit", resolve);
-      child.kill("SIGINT");
+      child.kill(signal);
     });
   }
 

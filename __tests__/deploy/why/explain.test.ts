@@ -79,6 +79,12 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
     death("new-of-2", "node-2", 6, "running"),
     death("dead-of-3", "node-3", 5, "failed"),
   ],
+  "/v1/job/gvfx-backup-stream": {
+    Type: "system",
+    Stop: false,
+    TaskGroups: [{ Constraints: [{ LTarget: "${node.unique.name}", Operand: "!=", RTarget: "server-1" }] }],
+  },
+  "/v1/job/gvfx-backup-stream/allocations": [death("stream-of-2", "node-2", 6, "running")],
   "/v1/nodes": [
     ["node-1", "ready"],
     ["node-2", "ready"],
@@ -234,6 +240,10 @@ describe("a system job that failed", () => {
         reason: 'haproxy: Setup Failure: pre-run hook "identity" failed',
       },
     ]);
+  });
+
+  test("is not expected on a node that its constraint excludes", async () => {
+    expect(await findDeadAllocations(nomad(), "gvfx-backup-stream")).toEqual([]);
   });
 
   test("is no service, nor one that is not deployed, and a token that may not read is an error", async () => {

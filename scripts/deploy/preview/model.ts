@@ -79,6 +79,7 @@ const FROM_USERS_TO_DATA = [
   "guardian",
   "convex",
   "backup",
+  "backupStream",
   "postgres",
   "objectstore",
 ];

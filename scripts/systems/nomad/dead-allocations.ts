@@ -15,7 +15,19 @@ export interface DeadAllocation {
   readonly reason: string;
 }
 
-const jobSchema = z.object({ Type: z.string(), Stop: z.boolean() });
+const constraintSchema = z.object({ LTarget: z.string(), Operand: z.string(), RTarget: z.string() });
+const jobSchema = z.object({
+  Type: z.string(),
+  Stop: z.boolean(),
+  TaskGroups: z.array(z.object({ Constraints: z.array(constraintSchema).nullish() })).default([]),
+});
+
+/** By the registered job, not the environment file, which may name a data node that is not deployed yet. */
+function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): boolean {
+  return TaskGroups.flatMap(({ Constraints }) => Constraints ?? []).some(
+    ({ LTarget, Operand, RTarget }) => LTarget === "${node.unique.name}" && Operand === "!=" && RTarget === name,
+  );
+}
 
 /** The command that reschedules a job's failed allocations without changing the job. */
 export function evaluationCommand(namespace: string, job: string): string {
@@ -42,6 +54,7 @@ export async function findDeadAllocations(nomad: NomadApi, job: string): Promise
       ({ Status, SchedulingEligibility, Drain }) =>
         Status === "ready" && SchedulingEligibility === "eligible" && !Drain,
     )
+    .filter(({ Name }) => !excludesNode(found.data, Name))
     .flatMap((node): DeadAllocation[] => {
       const [newest] = allocations
         .filter(({ NodeID }) => NodeID === node.ID)

@@ -96,7 +96,7 @@ function copiesText(group: GroupSpec): string {
     case "singleton":
       return "1, never 2";
     case "system":
-      return "one a node";
+      return group.nodes === 1 ? "1" : "one a node";
     case "periodic":
     case "sysbatch":
       return `1, every ${group.interval}`;
@@ -130,7 +130,7 @@ function updateText(group: GroupSpec): string {
     case "singleton":
       return "stop, then start";
     case "system":
-      return "node by node";
+      return group.nodes === 1 ? "stop, then start" : "node by node";
     case "periodic":
     case "sysbatch":
       return "with the next run";

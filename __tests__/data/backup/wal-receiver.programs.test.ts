@@ -1,0 +1,211 @@
+/** The WAL receiver with a real Postgres. The tests share one server and one volume, and each leaves a healthy stream. */
+import { execFileSync } from "node:child_process";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT, walArguments } from "../../../constructs/jobs/postgres";
+import { streamIdentitySchema } from "../../../contracts/backup-stream";
+import { Size } from "../../../contracts/units";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./postgres-server";
+import { BACKUP_PASSWORD, WalReceiver } from "./wal-receiver";
+
+jest.setTimeout(90_000);
+const PASSWORDS = { CONVEX_DB_PASSWORD: "a", APP_DB_PASSWORD: "b", BACKUP_DB_PASSWORD: BACKUP_PASSWORD };
+
+describeUnless(postgresMissing(), "the WAL receiver", () => {
+  let server: PostgresServer;
+  let receiver: WalReceiver;
+  const restored: PostgresServer[] = [];
+
+  beforeAll(async () => {
+    const small = ["-c", "min_wal_size=32MB", "-c", "max_wal_size=32MB"];
+    server = await PostgresServer.create([...walArguments(Size.mebibytes(64)), ...small]);
+    server.roles(PASSWORDS);
+    server.sql("CREATE TABLE orders (note text)");
+    receiver = new WalReceiver(server.port);
+    await receiver.start();
+  });
+  afterAll(async () => {
+    await receiver?.destroy();
+    for (const other of restored) await other.stop();
+    await server?.destroy();
+  });
+
+  // A message, because a row may be hidden in a compressed page image.
+  const write = (note: string, on = server) => on.sql(`SELECT pg_logical_emit_message(true, 'test', '${note}')`);
+  const nextSegment = (on = server) => on.sql("INSERT INTO orders VALUES ('x'); SELECT pg_switch_wal()");
+  const slots = () => server.sql("SELECT slot_name FROM pg_replication_slots ORDER BY 1").split("\n");
+  const wal = (stream = receiver.current) => join(receiver.streams, stream, "wal");
+  const received = (note: string, stream = receiver.current) =>
+    readdirSync(wal(stream)).some((name) => readFileSync(join(wal(stream), name)).includes(note));
+
+  async function expectContinues(disturb: () => Promise<void>, note: string): Promise<void> {
+    const [stream, broken] = [receiver.current, receiver.read("broken")];
+    await disturb();
+    write(note);
+    await receiver.nextMark();
+    expect(received(note)).toBe(true);
+    expect([receiver.current, receiver.read("broken")]).toEqual([stream, broken]);
+    await receiver.until("no problem", () => receiver.read("problem") === undefined);
+  }
+
+  /** @returns why the previous stream ended, and whether that pages */
+  async function expectNewStream(disturb: () => Promise<void>): Promise<{ reason?: string; pages: boolean }> {
+    const [stream, broken] = [receiver.current, receiver.read("broken")];
+    await disturb();
+    await receiver.until("a new stream", () => receiver.current > stream);
+    await receiver.nextMark();
+    return { reason: receiver.read(stream, "ended"), pages: receiver.read("broken") !== broken };
+  }
+
+  test("begins a private stream, whose mark advances while the server is idle", async () => {
+    const first = await receiver.nextMark();
+    expect((await receiver.nextMark()).time > first.time).toBe(true);
+    expect(streamIdentitySchema.parse(JSON.parse(receiver.read(receiver.current, "stream.json")!))).toMatchObject({
+      id: receiver.current,
+      systemIdentifier: server.sql("SELECT system_identifier FROM pg_control_system()"),
+      timeline: 1,
+    });
+    expect(statSync(receiver.streams).mode & 0o777).toBe(0o700);
+    expect(server.sql("SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming'")).toBe("async");
+    expect(receiver.read("broken")).toBeUndefined();
+  });
+
+  test("a mark covers what was committed before it, across segments, and never passes the mirror", async () => {
+    nextSegment();
+    write("before-the-mark");
+    const committed = server.sql("SELECT pg_current_wal_flush_lsn()");
+    const mark = await receiver.nextMark();
+    expect(received("before-the-mark")).toBe(true);
+    expect(server.sql(`SELECT '${mark.lsn}'::pg_lsn >= '${committed}'`)).toBe("t");
+    write("objects-unknown");
+    await pause(1_200);
+    expect(receiver.mark()).toEqual(mark);
+  });
+
+  test("resumes after its own restart, and after trimmed segments", () =>
+    expectContinues(async () => {
+      await receiver.stop();
+      rmSync(join(wal(), readdirSync(wal()).sort()[0]));
+      nextSegment();
+      await receiver.start();
+    }, "after-own-restart"));
+
+  test("resumes after a crash of Postgres", () =>
+    expectContinues(async () => {
+      await server.stop("SIGQUIT");
+      await server.start();
+    }, "after-crash"));
+
+  test("a hung connection stops the mark, delays a shutdown only by the timeout, and is replaced", () =>
+    expectContinues(async () => {
+      const mark = receiver.mark();
+      receiver.hangConnections();
+      write("never-sent");
+      receiver.announceObjects(new Date().toISOString());
+      await receiver.until("the timeout", () => /has not answered/.test(receiver.read("problem") ?? ""));
+      expect(receiver.mark()).toEqual(mark);
+      await receiver.nextMark();
+      receiver.hangConnections();
+      const began = Date.now();
+      await server.stop();
+      // Postgres' own wal_sender_timeout is a minute.
+      expect(Date.now() - began).toBeLessThan(20_000);
+      await server.start();
+    }, "after-hang"));
+
+  test("pauses above the disk's reserve, says why, and resumes", () =>
+    expectContinues(async () => {
+      receiver.setFreeSpace(2_100);
+      await receiver.until("the pause", () => /disk is nearly full/.test(receiver.read("problem") ?? ""));
+      await receiver.until("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
+      write("while-paused");
+      expect(received("while-paused")).toBe(false);
+      receiver.setFreeSpace(3_000);
+    }, "after-pause"));
+
+  test("stopped, it blocks no write and pg_wal stays bounded; then the chain is broken", async () => {
+    const ended = await expectNewStream(async () => {
+      await receiver.stop();
+      for (let segments = 0; segments < 12; segments++) nextSegment();
+      server.sql("CHECKPOINT");
+      expect(Number(server.sql("SELECT sum(size) FROM pg_ls_waldir()"))).toBeLessThanOrEqual(Size.mebibytes(96).bytes);
+      await receiver.start();
+    });
+    expect(ended).toEqual({ reason: expect.stringContaining("maxSlotWal"), pages: true });
+    expect(receiver.read("broken")).toMatch(/^\d{4}-\d\d-\d\dT[\d:]{8}Z the receiver fell behind/);
+    expect(slots()).toEqual([`${STREAM_SLOT_PREFIX}${receiver.current}`, WAL_SLOT]);
+  });
+
+  test("a missing segment breaks the chain", async () => {
+    const ended = await expectNewStream(async () => {
+      nextSegment();
+      nextSegment();
+      write("x");
+      await receiver.nextMark();
+      await receiver.stop();
+      rmSync(join(wal(), readdirSync(wal()).sort()[1]));
+      await receiver.start();
+    });
+    expect(ended).toEqual({ reason: expect.stringMatching(/segment \w{24} is missing/), pages: true });
+  });
+
+  test("dropped slots break the chain", async () => {
+    const ended = await expectNewStream(async () => {
+      await receiver.stop();
+      await receiver.until("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
+      server.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
+      await receiver.start();
+    });
+    expect(ended).toEqual({ reason: expect.stringContaining("no longer exist"), pages: true });
+  });
+
+  test("a replaced volume leaves no slot that retains WAL, and the roles task drops its label", async () => {
+    await receiver.stop();
+    rmSync(receiver.streams, { recursive: true });
+    // Ids have a resolution of one second.
+    await pause(1_000);
+    await receiver.start();
+    await receiver.nextMark();
+    expect(server.sql("SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NOT NULL")).toBe(WAL_SLOT);
+    server.roles(PASSWORDS);
+    expect(slots()).toEqual([`${STREAM_SLOT_PREFIX}${receiver.current}`, WAL_SLOT]);
+  });
+
+  test("restores and their undo each get their own stream, also on the same timeline, and do not page", async () => {
+    const base = join(server.root, "base");
+    const source = `host=127.0.0.1 port=${server.port} user=${BACKUP_ROLE}`;
+    execFileSync("pg_basebackup", ["-d", source, "-D", base, "--checkpoint=fast", "--no-sync"], {
+      env: { PATH: POSTGRES_PATH, PGPASSWORD: BACKUP_PASSWORD },
+    });
+    const restore = async (name: string, settings: string): Promise<PostgresServer> => {
+      const folder = join(server.root, name);
+      cpSync(base, folder, { recursive: true });
+      writeFileSync(join(folder, "recovery.signal"), "");
+      writeFileSync(join(folder, "postgresql.auto.conf"), `restore_command = 'false'\nhot_standby = off\n${settings}`);
+      restored.push(await server.on(folder));
+      return restored.at(-1)!;
+    };
+    const switchTo = async (other: PostgresServer, note: string): Promise<string | undefined> => {
+      const previous = receiver.current;
+      const { reason, pages } = await expectNewStream(async () => {
+        await receiver.stop();
+        // Ahead of the previous history, so that the position gives nothing away.
+        const target = receiver.mark()!.lsn;
+        while (other.sql(`SELECT pg_current_wal_flush_lsn() > '${target}'`) !== "t") nextSegment(other);
+        write(note, other);
+        receiver.port = other.port;
+        await receiver.start();
+      });
+      expect([pages, received(note, previous), received(note)]).toEqual([false, false, true]);
+      return reason;
+    };
+    const first = await restore("first", "");
+    const second = await restore("second", "recovery_target = 'immediate'\nrecovery_target_action = 'promote'\n");
+    expect(await switchTo(first, "first-restore")).toContain("timeline 2 after 1");
+    expect(await switchTo(second, "second-restore")).toContain("another data folder");
+    expect(await switchTo(first, "after-undo")).toContain("another data folder");
+    expect(receiver.log).not.toContain(BACKUP_PASSWORD);
+  });
+});

@@ -1,0 +1,124 @@
+/** runtime/wal-receiver.sh with its job's environment, on a temporary folder and behind a TCP proxy that a test can cut. */
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { backupStreamJob } from "../../../constructs/jobs/backup-stream";
+import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
+import {
+  CURRENT_STREAM_FILE,
+  STREAM_FILES,
+  streamMarkSchema,
+  type StreamMark,
+} from "../../../contracts/backup-stream";
+import { pollUntil } from "../../../scripts/command/poll";
+import { environment, pinned } from "../../jobs/worked-example";
+import { POSTGRES_PATH } from "./postgres-server";
+
+export const BACKUP_PASSWORD = "backup-secret";
+const [TASK] = backupStreamJob(environment, pinned).group.tasks;
+
+export class WalReceiver {
+  private readonly root = mkdtempSync(join(tmpdir(), "gvfx-wal-"));
+  readonly streams = join(this.root, "stream");
+  log = "";
+  private child: ChildProcess | undefined;
+  private readonly sockets = new Set<Socket>();
+  private readonly proxy = createServer({ noDelay: true }, (client) => {
+    const server = connect({ port: this.port, host: "127.0.0.1", noDelay: true });
+    for (const [from, to] of [[client, server], [server, client]]) {
+      this.sockets.add(from);
+      from.on("error", () => to.destroy()).pipe(to);
+    }
+  });
+
+  /** @param port of the Postgres that new connections reach */
+  constructor(public port: number) {
+    writeFileSync(join(this.root, "script"), TASK.templates!.at(-1)!.data);
+    // A double of df, in its POSIX format.
+    mkdirSync(join(this.root, "bin"));
+    writeFileSync(join(this.root, "bin/df"), `#!/bin/sh\nexec cat '${this.root}/df'\n`, { mode: 0o755 });
+    this.setFreeSpace(100_000);
+  }
+
+  async start(): Promise<void> {
+    if (!this.proxy.listening) await once(this.proxy.listen(0, "127.0.0.1"), "listening");
+    this.child = spawn("bash", [join(this.root, "script")], {
+      env: {
+        ...TASK.env,
+        PATH: `${this.root}/bin:${POSTGRES_PATH}`,
+        TMPDIR: this.root,
+        POSTGRES_SERVER: `host=127.0.0.1 port=${(this.proxy.address() as AddressInfo).port} user=${BACKUP_ROLE}`,
+        BACKUP_DB_PASSWORD: BACKUP_PASSWORD,
+        STREAMS_FOLDER: this.streams,
+        TIMEOUT_SECONDS: "3",
+      },
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    this.child.stderr!.setEncoding("utf8").on("data", (text: string) => (this.log += text));
+  }
+
+  async stop(): Promise<void> {
+    if (!this.child || this.child.exitCode !== null) return;
+    this.child.kill("SIGTERM");
+    await once(this.child, "exit");
+  }
+
+  async destroy(): Promise<void> {
+    await this.stop();
+    for (const socket of this.sockets) socket.destroy();
+    this.proxy.close();
+    rmSync(this.root, { recursive: true, force: true });
+  }
+
+  /** Open connections fall silent without being closed, as when a node loses power. */
+  hangConnections(): void {
+    for (const socket of this.sockets) socket.unpipe().pause();
+  }
+
+  setFreeSpace(mib: number): void {
+    const head = "Filesystem 1024-blocks Used Available Capacity Mounted on";
+    replace(join(this.root, "df"), `${head}\n/dev/sda1 999999999 1 ${mib * 1024} 1% /\n`);
+  }
+
+  read(...path: string[]): string | undefined {
+    const file = join(this.streams, ...path);
+    return existsSync(file) ? readFileSync(file, "utf8").trim() : undefined;
+  }
+
+  get current(): string {
+    return this.read(CURRENT_STREAM_FILE) ?? "none";
+  }
+
+  mark(stream = this.current): StreamMark | undefined {
+    const text = this.read(stream, STREAM_FILES.mark);
+    return text === undefined ? undefined : streamMarkSchema.parse(JSON.parse(text));
+  }
+
+  /** Acts as the mirror. */
+  announceObjects(time: string): void {
+    if (this.current !== "none") replace(join(this.streams, this.current, STREAM_FILES.objectsUntil), `${time}\n`);
+  }
+
+  /** Waits until the present is a recovery point. */
+  async nextMark(): Promise<StreamMark> {
+    const time = new Date().toISOString();
+    await this.until("a mark", () => {
+      this.announceObjects(time);
+      return this.mark()?.time === time;
+    });
+    return this.mark()!;
+  }
+
+  async until(what: string, condition: () => boolean): Promise<void> {
+    if (!(await pollUntil(async () => condition(), Boolean, { ms: 30_000, everyMs: 50 })))
+      throw new Error(`timed out waiting for ${what}\n${this.log}`);
+  }
+}
+
+function replace(file: string, text: string): void {
+  writeFileSync(`${file}.test`, text);
+  renameSync(`${file}.test`, file);
+}
