@@ -98,7 +98,9 @@ describe("holders", () => {
         (volume) => volume.Source,
       ),
     );
-    expect(Object.keys(labelled(rules("gvfx-deployer"), "host_volume", "capabilities")).sort()).toEqual([...new Set(mounted)].sort());
+    expect(Object.keys(labelled(rules("gvfx-deployer"), "host_volume", "capabilities")).sort()).toEqual(
+      [...new Set(mounted)].sort(),
+    );
   });
 
   test("the operator also drains, reads logs, executes and restarts, and only reads the ledger and how the backup went", () => {
@@ -163,7 +165,10 @@ describe("holders", () => {
 
   test("the backup stream writes its own status and forces periodic jobs, and nothing else", () => {
     const name = "gvfx-status-backup-stream";
-    expect(named(resource, "nomad_acl_policy", name).job_acl).toEqual({ namespace: "gvfx", job_id: "gvfx-backup-stream" });
+    expect(named(resource, "nomad_acl_policy", name).job_acl).toEqual({
+      namespace: "gvfx",
+      job_id: "gvfx-backup-stream",
+    });
     expect(rules(name)).toHaveLength(1);
     expect(capabilities(name)).toEqual(["list-jobs", "force-periodic-job"]);
     expect(variables(rules(name))).toEqual({ "gvfx/backup/stream": ["read", "write"] });

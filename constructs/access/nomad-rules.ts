@@ -199,16 +199,7 @@ export function guardianJobRules(namespace: string): NomadRules {
 /** The backup's job writes the outcome of its runs. It also takes the snapshot of Nomad's state that each backup holds. */
 export function backupJobRules(namespace: string): NomadRules {
   return {
-    namespace: {
-      [namespace]: {
-        variables: {
-          path: {
-            ...paths([BACKUP_STATUS_VARIABLE], ["read", "write"]).path,
-            ...paths([STREAM_STATUS_VARIABLE], ["read"]).path,
-          },
-        },
-      },
-    },
+    namespace: { [namespace]: { variables: paths([BACKUP_STATUS_VARIABLE], ["read", "write"]) } },
     operator: { capabilities: ["snapshot-save"] },
   };
 }

@@ -12,9 +12,11 @@ import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
+import type { MirrorSettings } from "../../runtime/backup/mirror-settings.mjs";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
+import { MARKER_BUCKET } from "./objectstore";
 import { PRIORITY, RESTART_FOR_EVER, updatePolicy } from "./policies";
 import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT } from "./postgres";
 import { programText } from "./program";
@@ -97,11 +99,12 @@ function receiver(env: Environment, lock: ImageLock): TaskSpec {
 
 function mirror(env: Environment, lock: ImageLock): TaskSpec {
   const { destination, format } = env.alerts;
-  const settings = {
+  const settings: MirrorSettings = {
     environment: env.name,
     namespace: env.nomad.namespace,
     buckets: Object.values(CONVEX_BUCKETS).sort(),
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
+    markerBucket: MARKER_BUCKET,
     streamsFolder: STREAMS,
     reserveBytes: BACKUP_DISK_RESERVE.bytes,
     maxLagMs: env.dataPlane.backup.maxLag.milliseconds,

@@ -58,7 +58,13 @@ export function backupFindings({
   return findings;
 }
 
-function streamFindings({ interval, baseEvery, keepWal, maxSlotWal, maxLag }: Environment["dataPlane"]["backup"]): Finding[] {
+function streamFindings({
+  interval,
+  baseEvery,
+  keepWal,
+  maxSlotWal,
+  maxLag,
+}: Environment["dataPlane"]["backup"]): Finding[] {
   const findings: Finding[] = [];
   if (interval.isLongerThan(baseEvery))
     findings.push({

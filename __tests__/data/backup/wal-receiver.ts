@@ -7,12 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { backupStreamJob } from "../../../constructs/jobs/backup-stream";
 import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
-import {
-  CURRENT_STREAM_FILE,
-  STREAM_FILES,
-  streamMarkSchema,
-  type StreamMark,
-} from "../../../contracts/backup-stream";
+import { CURRENT_STREAM_FILE, STREAM_FILES, streamMarkSchema, type StreamMark } from "../../../contracts/backup-stream";
 import { pollUntil } from "../../../scripts/command/poll";
 import { environment, pinned } from "../../jobs/worked-example";
 import { POSTGRES_PATH } from "./postgres-server";
@@ -28,7 +23,10 @@ export class WalReceiver {
   private readonly sockets = new Set<Socket>();
   private readonly proxy = createServer({ noDelay: true }, (client) => {
     const server = connect({ port: this.port, host: "127.0.0.1", noDelay: true });
-    for (const [from, to] of [[client, server], [server, client]]) {
+    for (const [from, to] of [
+      [client, server],
+      [server, client],
+    ]) {
       this.sockets.add(from);
       from.on("error", () => to.destroy()).pipe(to);
     }
