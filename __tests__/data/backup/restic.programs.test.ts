@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { resticMissing, ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
@@ -168,27 +168,19 @@ describeUnless(resticMissing(), "the repository", () => {
     broken[1000] ^= 1;
     const put = (bytes: Buffer) => (rmSync(file), writeFileSync(file, bytes));
     put(broken);
-    // Seven checks, each of another seventh, read all of it.
-    const said: string[] = [];
-    for (let part = 1; part <= 7 && said.length === 0; part++) {
-      nextRun();
-      checkNext(part);
-      fill(`run ${part}`);
-      expect(store({ ...s3(), KEEP_LAST: "9" }).status).toBe(0);
-      const failed = folder.step("check-failed");
-      if (failed !== undefined) {
-        said.push(failed);
-        expect([failed, onVolume("damaged")]).toEqual([
-          expect.stringMatching(
-            new RegExp(`^part ${part} of 7 of the repository is damaged, and nothing is taken away any more`),
-          ),
-          String(part),
-        ]);
-      }
-    }
-    expect(said).toHaveLength(1);
+    // restic assigns a pack to a part by the first byte of its id.
+    const part = String((parseInt(basename(file).slice(0, 2), 16) % 7) + 1);
+    nextRun();
+    checkNext(Number(part));
+    fill("two");
+    expect(store({ ...s3(), KEEP_LAST: "9" }).status).toBe(0);
+    expect([folder.step("check-failed"), onVolume("damaged")]).toEqual([
+      expect.stringMatching(
+        new RegExp(`^part ${part} of 7 of the repository is damaged, and nothing is taken away any more`),
+      ),
+      part,
+    ]);
     const before = [snapshots(local()).length, snapshots(copyAt()).length];
-    const part = onVolume("damaged");
     for (const content of ["later", "later still"]) {
       nextRun();
       fill(content);
@@ -232,7 +224,7 @@ describeUnless(resticMissing(), "the repository", () => {
     // Ends a hanging command after a second, not at its own limit.
     writeFileSync(
       join(bin, "timeout"),
-      `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
+      `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$6 $3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
       { mode: 0o755 },
     );
     return { PATH: `${bin}:${process.env.PATH}` };
@@ -246,14 +238,9 @@ describeUnless(resticMissing(), "the repository", () => {
       expect.stringContaining("could not be checked in this run"),
       undefined,
     ]);
-    expect(
-      readFileSync(join(folder.data, "timeouts"), "utf8")
-        .split("\n")
-        .filter(Boolean)
-        .map(Number)
-        .slice(-2)
-        .every((seconds) => seconds > 100 && seconds <= 120),
-    ).toBe(true);
+    const seconds = Number(/^check (\d+)$/m.exec(readFileSync(join(folder.data, "timeouts"), "utf8"))?.[1]);
+    expect(seconds).toBeGreaterThan(100);
+    expect(seconds).toBeLessThanOrEqual(120);
   });
 
   test("planted: the lock of a run that was killed while it freed space does not stop the next; a live run is waited for", async () => {
