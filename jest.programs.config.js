@@ -4,7 +4,7 @@ module.exports = {
   roots: ["<rootDir>/__tests__"],
   testMatch: ["**/*.programs.test.ts"],
   transform: {
-    "\\.ts$|/runtime/.+\\.mjs$": [
+    "\\.ts$|/runtime/.+\\.mjs$|/age-encryption/.+\\.js$": [
       "@swc/jest",
       {
         jsc: { parser: { syntax: "typescript" }, target: "es2022" },
@@ -13,6 +13,8 @@ module.exports = {
       },
     ],
   },
+  // age-encryption is published only as ES modules.
+  transformIgnorePatterns: ["/node_modules/(?!age-encryption/)"],
   moduleNameMapper: { "/stack-trace$": "<rootDir>/__tests__/no-stack-trace.cjs" },
   // Five seconds, jest's own, is how long a slow machine with other work may take for a test that does nothing wrong.
   testTimeout: 120_000,

@@ -1,7 +1,8 @@
 /** Runs the commands of a runbook in the lab as an operator does: from the page's text, in a shell, with the page's tokens. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
 import { quoted } from "../../contracts/shell";
@@ -15,7 +16,8 @@ import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
 import { run } from "../../scripts/systems/run";
 
 export const GVFX = "npm run gvfx --";
-const COMMAND = /`((?:npm|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
+const COMMAND =
+  /`((?:npm|eval|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
 const LOG = ".gvfx/lab/logs/runbooks.log";
 const TWO_WORKERS = /two workers|more than one worker/i;
 
@@ -28,6 +30,8 @@ export interface RunOptions {
   readonly on?: string;
   /** Typed at Vault's prompt. */
   readonly unsealKey?: string;
+  /** Typed at the prompts of `gvfx kit`. */
+  readonly passphrase?: string;
 }
 
 export class Operator {
@@ -50,13 +54,18 @@ export class Operator {
   /** Runs the shell block of the text, and keeps what it exports. */
   async logIn(text: string): Promise<void> {
     const block = /```sh\n([^]*?)```/.exec(text)![1];
-    const { output } = await run("sh", ["-ec", `${block}node -p 'JSON.stringify(process.env)'`], {
-      env: this.variables,
-    });
-    this.variables = JSON.parse(output) as NodeJS.ProcessEnv;
+    await this.source(block);
     // The lab's `open --env` also exports management tokens, which the page must have replaced.
     const named = /NOMAD_TOKEN=.* -raw ([\w-]+)/.exec(block)![1];
     expect(this.variables.NOMAD_TOKEN).toBe(stackOutputs(this.env, "foundation")![named]!.value);
+  }
+
+  /** Runs shell commands, and keeps what they export. */
+  async source(script: string): Promise<void> {
+    const dump = `${script}\nnode -p 'JSON.stringify(process.env)'`;
+    const unset = Object.fromEntries(Object.keys(process.env).map((name) => [name, undefined]));
+    const { output } = await run("sh", ["-ec", dump], { env: { ...unset, ...this.variables } });
+    this.variables = JSON.parse(output) as NodeJS.ProcessEnv;
   }
 
   /** Logs in as a generated runbook says. */
@@ -115,19 +124,25 @@ export class Operator {
   }
 
   /** Runs a command on a pseudo-terminal, and answers its prompts. */
-  private async execute(template: string, { values = {}, on, unsealKey }: RunOptions) {
+  private async execute(template: string, { values = {}, on, unsealKey, passphrase }: RunOptions) {
     const typed = Object.entries(values).reduce((text, [name, value]) => text.replaceAll(name, value), template);
     const command = on ? `${sshTo(this.env, on)} ${quoted(typed)}` : typed;
     // Stands in for the operator's SSH agent and known_hosts.
-    const login = writeSshLogin(this.env, this.env.lab!, labAccess(this.env)).map(quoted).join(" ");
+    const isUp = stackOutputs(this.env, "lab") !== undefined;
+    const login = isUp ? writeSshLogin(this.env, this.env.lab!, labAccess(this.env)).map(quoted).join(" ") : "";
     const line = `ssh() { command ssh -o ConnectTimeout=10 ${login} "$@"; }; stty cols 200; ${command}`;
     const began = Date.now();
     const child = spawn("script", ["-qec", line, "/dev/null"], { env: this.variables });
     let raw = "";
     let answered = 0;
+    const prompts = new Set<string>();
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       raw += text;
-      const answer = answerTo(stripVTControlCharacters(raw.slice(answered)), unsealKey);
+      const unread = stripVTControlCharacters(raw.slice(answered));
+      // A prompt is drawn again while it is answered.
+      const prompt = passphrase && /\? (Passphrase of the (?:new )?kit|Repeat it):\s*$/.exec(unread)?.[1];
+      const answer = prompt && !prompts.has(prompt) ? passphrase : answerTo(unread, unsealKey);
+      if (prompt) prompts.add(prompt);
       if (answer === undefined) return;
       answered = raw.length;
       child.stdin.write(`${answer}\n`);
@@ -135,6 +150,7 @@ export class Operator {
     const [status] = (await once(child, "close")) as [number];
     const output = stripVTControlCharacters(raw).replaceAll("\r", "");
     process.stderr.write(`  $ ${command}  (exit ${status}, ${Math.round((Date.now() - began) / 1_000)} s)\n`);
+    mkdirSync(dirname(LOG), { recursive: true });
     appendFileSync(LOG, `$ ${command}\n${output}\n`, { mode: 0o600 });
     return { status, output };
   }

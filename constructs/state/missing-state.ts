@@ -11,7 +11,7 @@ export function missingStateError({ name, nomad: { authorityFile } }: Environmen
     { state, authorityFile },
     `The state of foundation (${state}) is missing or empty, but ${authorityFile} shows that "${name}" was deployed.\n` +
       `A deploy would replace the cluster's CA, keys and tokens.\n` +
-      `Fix: restore the state from a backup or from the machine that deployed it. Only if the cluster no longer exists, delete ${authorityFile}.`,
+      `Fix: restore the state from the recovery kit (gvfx kit restore FILE) or from the machine that deployed it. Only if the cluster no longer exists, delete ${authorityFile}.`,
   );
 }
 

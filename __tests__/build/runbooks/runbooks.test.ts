@@ -28,9 +28,19 @@ function unknownPart(words: readonly string[]): string | undefined {
 
 test("every runbook that an operator may need is there, each with what is normal, where to look and what to do", () => {
   expect(pages.map(({ file }) => file)).toEqual(
-    ["data-move", "cutover", "roll-back", "node-loss", "quorum-loss", "vault-sealed", "upgrade"].map(
-      (name) => `docs/runbooks/${name}.md`,
-    ),
+    [
+      "data-move",
+      "cutover",
+      "roll-back",
+      "node-loss",
+      "quorum-loss",
+      "vault-sealed",
+      "upgrade",
+      "laptop-lost",
+      "secret-store-lost",
+      "app-nodes-lost",
+      "total-loss",
+    ].map((name) => `docs/runbooks/${name}.md`),
   );
   for (const { text } of pages.filter(({ file }) => !file.endsWith("data-move.md"))) {
     const steps = text

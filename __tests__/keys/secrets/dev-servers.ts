@@ -1,4 +1,4 @@
-/** Real Vault and Nomad dev servers on loopback, and `gvfx secrets` against them. */
+/** Real Vault, Nomad and Consul dev servers on loopback, and `gvfx secrets` against them. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -60,6 +60,18 @@ export async function startNomad(): Promise<DevServer> {
   const stop = await start("nomad", args, "node registration complete", folder);
   const address = `http://127.0.0.1:${ports.http}`;
   return { address, folder, variables: { NOMAD_ADDR: address }, stop };
+}
+
+/** Without ACLs. */
+export async function startConsul(): Promise<DevServer> {
+  const folder = mkdtempSync(join(tmpdir(), "consul-"));
+  const listening = { http: await freePort(), server: await freePort(), serf_lan: await freePort() };
+  const ports = { ...listening, serf_wan: -1, dns: -1, grpc: -1, grpc_tls: -1 };
+  writeFileSync(join(folder, "agent.json"), JSON.stringify({ ports, disable_update_check: true }));
+  const args = ["agent", "-dev", `-config-file=${join(folder, "agent.json")}`];
+  const stop = await start("consul", args, "Synced node info", folder);
+  const address = `http://127.0.0.1:${ports.http}`;
+  return { address, folder, variables: { CONSUL_HTTP_ADDR: address }, stop };
 }
 
 /** @param ready what the program prints once it serves @returns a function that stops it and removes the folder */

@@ -15,7 +15,8 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         "which needs the quorums of Nomad and Consul, and Vault if you use it. " +
         `Postgres, MinIO and Convex stay with their data on ${dataPlane.node}, and are down while it is. ` +
         `The witness (${witness.name}) runs no jobs.`,
-      "Two of three Nomad servers are a quorum. After one more loss Nomad schedules nothing: [quorum-loss.md](quorum-loss.md).",
+      "Two of three Nomad servers are a quorum. After one more loss Nomad schedules nothing: [quorum-loss.md](quorum-loss.md). If both app nodes are lost: [app-nodes-lost.md](app-nodes-lost.md).",
+      "With one app node there is no continuous backup. Each run takes a base backup on that node and copies it to S3, if you have that.",
       "If Consul's servers run on the nodes, a Consul server is lost too. The other two keep the quorum, and the worker's lease with it. " +
         "If the lost server was Consul's leader, the election restarts the lease's TTL, so a replacement worker starts that much later. " +
         "Do not restart another node, or its Consul, until the lost one is back.",

@@ -1,9 +1,12 @@
 /** Renders runbooks as the pages of docs/runbooks. */
 import type { Environment } from "../../../environments/schema";
-import type { StepText } from "../../procedure/step";
+import { appNodesLost } from "./app-nodes-lost";
+import { laptopLost } from "./laptop-lost";
 import { nodeLoss } from "./node-loss";
 import { quorumLoss } from "./quorum-loss";
-import type { Runbook } from "./runbook";
+import type { Runbook, RunbookStep } from "./runbook";
+import { secretStoreLost } from "./secret-store-lost";
+import { totalLoss } from "./total-loss";
 import { upgrade } from "./upgrade";
 import { vaultSealed } from "./vault-sealed";
 
@@ -16,7 +19,7 @@ export const RUNBOOKS = "docs/runbooks";
 export const FOOTER = ["", "This page is made by `npm run docs`.", ""];
 
 export function renderIncidentRunbooks(env: Environment): Page[] {
-  return [nodeLoss, quorumLoss, vaultSealed, upgrade]
+  return [nodeLoss, quorumLoss, vaultSealed, upgrade, laptopLost, secretStoreLost, appNodesLost, totalLoss]
     .map((create) => create(env, "npm run gvfx --"))
     .map((runbook) => ({ file: `${RUNBOOKS}/${runbook.name}.md`, text: runbookPage(runbook) }));
 }
@@ -33,13 +36,14 @@ function runbookPage({ title, intro, steps }: Runbook): string {
 /** @param lead what is said first of it */
 export function renderStep(
   lead: string,
-  { title, proves, normal, look, otherwise }: StepText,
+  { title, actions, proves, normal, look, otherwise }: RunbookStep,
   index: number,
 ): string[] {
   return [
     "",
     `## ${index + 1}. ${title[0].toUpperCase()}${title.slice(1)}`,
     "",
+    ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
     `${lead}It proves that ${proves}.`,
     "",
     `Normal: ${normal}.`,

@@ -65,7 +65,7 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
             `${code("systemctl stop nomad")}, ${code(writePeers(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ${code("systemctl start nomad")}.`,
           "Point `NOMAD_ADDR` and `nomad.address` at the survivor, and `CONSUL_HTTP_ADDR` and `consul.address` if they name a lost machine.",
           "[Replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy: it waits for three servers.",
-          "If no server is left: [restore Nomad's snapshot](../restore.md#all-nomad-servers-are-lost). Without Vault, that needs your own copy of `BACKUP_KEY`.",
+          "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md) instead. If no server is left: [total-loss.md](total-loss.md).",
         ],
       },
       {

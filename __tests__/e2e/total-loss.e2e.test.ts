@@ -1,0 +1,297 @@
+/**
+ * A lost laptop, a lost secret store, and then the loss of everything but an S3 bucket and the kit: `npm run test:total-loss`.
+ * Each laptop is a fresh clone of HEAD, and the commands are the runbooks'. With GVFX_E2E_KEEP and GVFX_E2E_REUSE, `-t` repeats a step.
+ */
+import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { kvPaths } from "../../contracts/kv";
+import { LAB_S3 } from "../../environments/lab-s3";
+import { laptopLost } from "../../scripts/build/runbooks/laptop-lost";
+import type { RunbookStep } from "../../scripts/build/runbooks/runbook";
+import { secretStoreLost } from "../../scripts/build/runbooks/secret-store-lost";
+import { totalLoss } from "../../scripts/build/runbooks/total-loss";
+import { deployStack } from "../../scripts/deploy/deploy";
+import { readSecrets } from "../../scripts/keys/kit/secrets";
+import { appSources } from "../../scripts/lab/app-source";
+import { LabRegistry } from "../../scripts/lab/registry";
+import { synthesizeLab } from "../../scripts/lab/terraform";
+import { connect } from "../../scripts/systems/connect";
+import { Engine } from "../../scripts/systems/docker";
+import { request } from "../../scripts/systems/http";
+import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
+import { run } from "../../scripts/systems/run";
+import { Terraform } from "../../scripts/systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/terraform";
+import { backup, type Fingerprint } from "./backups";
+import {
+  askConsul,
+  CONVEX,
+  environment,
+  eventually,
+  gvfxData,
+  gvfxLab,
+  gvfxLease,
+  lab,
+  LAB,
+  labMissing,
+  namespace,
+  query,
+  runsSince,
+} from "./lab-fixture";
+import { commandsIn, GVFX, Operator } from "./runbook";
+import { prepareMachines } from "./runbook-replace";
+import { log, secondsSince, step } from "./sequence";
+
+const CHECKOUT = process.cwd();
+const FOLDER = join(tmpdir(), "gvfx-total-loss");
+const REBUILT = "lab-rebuilt";
+/** Not named like the lab's containers, so `lab down` leaves it. */
+const S3 = "gvfx-offsite-s3";
+const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
+const PASSPHRASE = "correct horse battery staple";
+const CONTENT = "a model that only the backup has";
+const KEYS = kvPaths(namespace);
+const engine = new Engine();
+
+const kitFile = (name: string): string => join(FOLDER, `${name}.age`);
+const withKit = (kit: string, next = "") => ({
+  values: { KIT: kitFile(kit), NEW_FILE: kitFile(next) },
+  passphrase: PASSPHRASE,
+});
+
+/** What the platform held before its loss. */
+interface Before {
+  readonly fingerprint: Fingerprint;
+  readonly storageId: string;
+  readonly secrets: unknown;
+}
+const readBefore = (): Before => JSON.parse(readFileSync(join(FOLDER, "before.json"), "utf8")) as Before;
+
+/** The lab's helpers read states from the working folder. */
+async function useClone(name: string): Promise<void> {
+  const clone = join(FOLDER, name);
+  if (!existsSync(clone)) {
+    await run("git", ["clone", "--quiet", CHECKOUT, clone]);
+    symlinkSync(join(CHECKOUT, "node_modules"), join(clone, "node_modules"));
+  }
+  process.chdir(clone);
+}
+
+/** Runs every command of a step's actions, in order. */
+async function act(operator: Operator, { actions = [] }: RunbookStep, kits = withKit("")): Promise<void> {
+  for (const action of actions)
+    for (const command of commandsIn(action))
+      if (command.startsWith("eval")) await operator.source(command);
+      else await operator.run(command, { ...kits, accept: action.includes("Its plan fails") ? [1, 2] : [0] });
+}
+
+const readKey = async (key: string): Promise<string> => (await askConsul(`/v1/kv/${key}?raw`)).text;
+const storedSecrets = async () => (await readSecrets(environment, connect(environment).secrets("read"))).secrets;
+
+async function readFingerprint(): Promise<Fingerprint> {
+  const { convex, tables } = JSON.parse((await gvfxData(["fingerprint", "--json"])).output) as Fingerprint;
+  return { convex, tables };
+}
+
+async function kitState(operator: Operator): Promise<string> {
+  const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "status", "--json"], {
+    env: { GVFX_ENV: operator.selector },
+    accept: [0, 1, 3],
+  });
+  return (JSON.parse(output) as { recoveryKit: { state: string } }).recoveryKit.state;
+}
+
+async function storeFile(): Promise<string> {
+  const { text } = await request(`${CONVEX}/api/action`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({
+      path: "storage:storeTextFile",
+      args: { content: CONTENT, contentType: "text/plain" },
+      format: "json",
+    }),
+  });
+  return (JSON.parse(text) as { value: { storageId: string } }).value.storageId;
+}
+
+async function readFile(storageId: string): Promise<string> {
+  const url = await query<string>("storage:getFileUrl", { storageId });
+  return (await request(`${CONVEX}${new URL(url).pathname}`)).text;
+}
+
+const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);
+
+describeUnless(labMissing(), "total loss", () => {
+  afterAll(async () => {
+    process.chdir(CHECKOUT);
+    if (process.env.GVFX_E2E_KEEP) return;
+    await engine.call(["rm", "--force", "--volumes", S3]);
+    rmSync(FOLDER, { recursive: true, force: true });
+  });
+
+  step("a lab backs up to an S3 server outside it", 20, async () => {
+    if (!process.env.GVFX_E2E_REUSE) rmSync(FOLDER, { recursive: true, force: true });
+    mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
+    await useClone("first");
+    await gvfxLab("up");
+    await engine.call(["rm", "--force", "--volumes", S3]);
+    await engine.text([
+      ...["run", "--detach", "--name", S3, "--network", lab.network.name, "--ip", LAB_S3.address],
+      ...[
+        "--env",
+        `MINIO_ROOT_USER=${S3_KEYS.BACKUP_S3_KEY_ID}`,
+        "--env",
+        `MINIO_ROOT_PASSWORD=${S3_KEYS.BACKUP_S3_SECRET_KEY}`,
+      ],
+      ...["--env", "MINIO_UPDATE=off", lab.sources.minio, "server", "/data", "--address", `:${LAB_S3.port}`],
+    ]);
+    const operator = new Operator(LAB);
+    for (const [field, value] of Object.entries(S3_KEYS))
+      await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);
+    await operator.run(`${GVFX} secrets init </dev/null`);
+    // As after a cutover.
+    await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+    await backup();
+  });
+
+  step("status asks for a kit until there is one", 3, async () => {
+    await useClone("first");
+    const operator = new Operator(LAB);
+    expect(await kitState(operator)).toBe("missing");
+    await operator.run(`${GVFX} kit create KIT`, withKit("first"));
+    await operator.run(`${GVFX} deploy app`);
+    expect(await kitState(operator)).toBe("current");
+  });
+
+  step("the laptop is lost: a fresh clone takes over with the kit", 8, async () => {
+    await useClone("second");
+    const operator = new Operator(LAB);
+    const [restore, compare] = laptopLost(operator.env, GVFX).steps;
+    await act(operator, restore, withKit("first"));
+    expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
+    // Stands for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
+    for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
+      cpSync(join(FOLDER, "first", file), file, { recursive: true });
+    expect(await operator.awaitChecks(compare.look, 120)).not.toMatch(/will be|to add/);
+    expect(await operator.run(`${GVFX} deploy`)).not.toContain("deployed in");
+    expect(await kitState(operator)).toBe("current");
+    rmSync(join(FOLDER, "first"), { recursive: true });
+  });
+
+  step("the secret store is lost: the kit fills a new one", 10, async () => {
+    await useClone("second");
+    const operator = new Operator(LAB);
+    const secrets = await storedSecrets();
+    const { intro, steps } = secretStoreLost(operator.env, GVFX);
+    const [find, restore, check] = steps;
+    await prepareMachines(operator, ["openbao"]);
+    await act(operator, find);
+    expect(await operator.runAll(find.look, { accept: [1] })).toContain("BACKUP_KEY");
+    await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
+    await operator.run(`${commandsIn(intro.join("\n"))[0]}; ${GVFX} data backups --from s3`, withKit("first"));
+    await act(operator, restore, withKit("first"));
+    await operator.runAll(restore.look);
+    expect(await storedSecrets()).toEqual(secrets);
+    await act(operator, check, withKit("first", "second"));
+    await operator.awaitChecks(check.look, 180);
+    await backup();
+  });
+
+  step("the last writes reach S3, and the lab is destroyed", 8, async () => {
+    await useClone("second");
+    // The kit must say that Nomad trades: the rebuilt platform may still not start to.
+    expect(await readKey(KEYS.workerOwner)).toBe("nomad");
+    await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
+    await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
+    const storageId = await storeFile();
+    // The worker's last writes, and the stream's next mark.
+    await sleep(15_000);
+    const before: Before = { storageId, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
+    await backup();
+    expect(await readFingerprint()).toEqual(before.fingerprint);
+    expect(before.fingerprint.convex).toContainEqual(expect.objectContaining({ name: "ingestion_runs" }));
+    writeFileSync(join(FOLDER, "before.json"), JSON.stringify(before), { mode: 0o600 });
+    await engine.text(["network", "disconnect", lab.network.name, S3]);
+    await gvfxLab("down");
+    process.chdir(CHECKOUT);
+    rmSync(join(FOLDER, "second"), { recursive: true });
+    expect(await engine.lines(["ps", "--all", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
+    expect(await engine.lines(["volume", "ls", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
+  });
+
+  describe("rebuild", () => {
+    const [files, cluster, secrets, data, app, resume] = totalLoss(environment, GVFX).steps;
+    const kits = withKit("second", "third");
+    let began = Date.now();
+
+    /** In the shell that the runbook has set up by then. */
+    async function openShell(): Promise<Operator> {
+      await useClone("third");
+      const operator = new Operator(REBUILT);
+      await operator.source(cluster.actions!.flatMap(commandsIn).find((command) => command.startsWith("eval"))!);
+      return operator;
+    }
+
+    step("a fresh clone has the kit's files, and blank machines", 10, async () => {
+      await useClone("third");
+      const operator = new Operator(REBUILT);
+      await act(operator, files, kits);
+      // Stands for the operator who prepares machines, Consul, Vault and a registry.
+      const registry = new LabRegistry(operator.env, lab, appSources(lab, undefined));
+      const lock = registry.lock();
+      await synthesizeLab(REBUILT);
+      await deployStack(operator.env, "lab", { terraform: new Terraform(operator.env), say: () => undefined });
+      await registry.distribute(() => undefined);
+      expect(registry.lock()).toEqual(lock);
+      await attachS3();
+    });
+
+    step("an empty cluster runs on them", 12, async () => {
+      await useClone("third");
+      began = Date.now();
+      const operator = new Operator(REBUILT);
+      await act(operator, cluster, kits);
+      await operator.runAll(cluster.look);
+    });
+
+    step("it has the secrets, and refuses to start without the data", 5, async () => {
+      const operator = await openShell();
+      await act(operator, secrets, kits);
+      await operator.runAll(secrets.look);
+      expect(await storedSecrets()).toEqual(readBefore().secrets);
+      expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
+      expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain("not the first boot");
+    });
+
+    step("the restored data has the fingerprints and the file of before", 12, async () => {
+      const operator = await openShell();
+      await act(operator, data, kits);
+      await operator.runAll(data.look);
+      const { fingerprint, storageId } = readBefore();
+      expect(await readFingerprint()).toEqual(fingerprint);
+      expect(await readFile(storageId)).toBe(CONTENT);
+    });
+
+    step("the app runs, and nothing trades until the operator says so", 12, async () => {
+      const operator = await openShell();
+      const since = new Date();
+      await act(operator, app, kits);
+      await operator.runAll(app.look);
+      log(`  from blank machines to a serving API: ${secondsSince(began)} s`);
+      expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
+      expect(await runsSince(since)).toEqual([]);
+    });
+
+    step("trading and off-site backups resume", 10, async () => {
+      const operator = await openShell();
+      // Stands for the operator who makes sure that no legacy worker runs.
+      await connectToLegacyHost(connect(operator.env)).stop("worker");
+      await act(operator, resume, kits);
+      await backup();
+      await operator.awaitChecks(resume.look, 240);
+      expect(await kitState(operator)).toBe("current");
+    });
+  });
+});

@@ -1,0 +1,184 @@
+/** Opening a kit, and restoring its files and secrets. */
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { ZipFile } from "yazl";
+import { parseEnvironment } from "../../../environments/parse";
+import { decrypt, encrypt } from "../../../scripts/keys/kit/age";
+import { unpackKit, type Kit } from "../../../scripts/keys/kit/archive";
+import { writeKit } from "../../../scripts/keys/kit/create";
+import { restoreFiles } from "../../../scripts/keys/kit/restore-files";
+import { readSecrets, restoreSecrets } from "../../../scripts/keys/kit/secrets";
+import { problem } from "../../command/problem";
+import { expectTranscript } from "../../command/transcript";
+import { colocated } from "../../environments/colocated";
+import { KeyValueDouble } from "../secrets/vault-double";
+import { FOUNDATION, gvfxKit, NOW, put, stateText, useEmptyFolder } from "./fixture";
+
+const env = parseEnvironment("production", colocated);
+const noEnvironment = (): never => {
+  throw new Error("there is no environment file");
+};
+const KIT: Kit = {
+  environment: "production",
+  createdAt: NOW.toISOString(),
+  files: new Map([
+    [FOUNDATION, Buffer.from(stateText(7))],
+    ["gvfx.production.ts", Buffer.from("export default {\n};\n")],
+  ]),
+  secrets: {
+    "ops/backup": { BACKUP_KEY: "it's the key", BACKUP_KEY_BEFORE: "second\nfirst" },
+    "app/trading": { BINGX_API_KEY: "bingx" },
+    "ops/alert": {},
+  },
+  cutover: { keys: {}, ledger: {} },
+};
+const OPEN = ["../kit.age", "--identity", "../key.txt"];
+const restore = (...flags: string[]) => gvfxKit(noEnvironment, ["restore", ...OPEN, ...flags]);
+let identity: string;
+
+useEmptyFolder();
+beforeEach(async () => {
+  const age = await import("age-encryption");
+  identity = await age.generateIdentity();
+  put("../key.txt", `# created: today\n${identity}\n`);
+  await writeKit("../kit.age", KIT, { recipients: [await age.identityToRecipient(identity)] });
+});
+
+describe("files", () => {
+  test("a fresh clone gets them without an environment, privately, and a repeat changes nothing", async () => {
+    put(FOUNDATION, "");
+    expectTranscript("kit restore", OPEN, await restore());
+    for (const [path, content] of KIT.files)
+      expect([readFileSync(path), statSync(path).mode & 0o777]).toEqual([content, 0o600]);
+    expect((await restore()).written.match(/^unchanged/gm)).toHaveLength(2);
+  });
+
+  test("a newer state is not rolled back", async () => {
+    put(FOUNDATION, stateText(9));
+    expectTranscript("kit restore", OPEN, await restore(), [], "a newer state is not rolled back");
+    expect([readFileSync(FOUNDATION, "utf8"), existsSync("gvfx.production.ts")]).toEqual([stateText(9), false]);
+
+    expect((await restore("--keep-existing")).status).toBe(0);
+    expect([readFileSync(FOUNDATION, "utf8"), existsSync("gvfx.production.ts")]).toEqual([stateText(9), true]);
+
+    expect((await restore("--overwrite")).written).toContain("NEWER");
+    expect(readFileSync(FOUNDATION, "utf8")).toBe(stateText(7));
+    expect(readFileSync(`${FOUNDATION}.before-kit-20261222T030000Z`, "utf8")).toBe(stateText(9));
+  });
+
+  test.each([stateText(3), stateText(7, "b"), "{ half a sta"])("another state is refused too: %s", async (state) => {
+    put(FOUNDATION, state);
+    expect([(await restore()).status, readFileSync(FOUNDATION, "utf8")]).toEqual([1, state]);
+  });
+
+  test("a checkout with CRLF is no conflict", async () => {
+    put("gvfx.production.ts", "\uFEFFexport default {\r\n};\r\n");
+    expect((await restore()).status).toBe(0);
+  });
+
+  test("a path outside the folder is written only where the environment names it", () => {
+    const path = resolve("../states/foundation.tfstate");
+    const kit = { ...KIT, files: new Map([[path, Buffer.from(stateText(1))]]) };
+    for (const environment of [noEnvironment, () => env])
+      expect(() => restoreFiles(kit, "overwrite", environment, NOW)).toThrow(problem("kit-path-outside", { path }));
+    expect(existsSync(path)).toBe(false);
+    restoreFiles(kit, "refuse", () => ({ ...env, backend: { kind: "local", folder: "../states" } }), NOW);
+    expect(existsSync(path)).toBe(true);
+  });
+});
+
+describe("bad input", () => {
+  const open = (content: Buffer, key = identity) => decrypt("kit", content, async () => ({ identities: [key] }));
+
+  test("a kit that is cut off anywhere, or has a flipped bit, does not open", async () => {
+    const whole = readFileSync("../kit.age");
+    for (let length = 0; length < whole.length; length += 23)
+      await expect(open(whole.subarray(0, length))).rejects.toMatchObject({
+        id: length < 22 ? "kit-not-age" : "kit-damaged",
+      });
+    whole[whole.length - 40] ^= 1;
+    await expect(open(whole)).rejects.toEqual(problem("kit-damaged"));
+  });
+
+  test("another identity", async () => {
+    put("../key.txt", await (await import("age-encryption")).generateIdentity());
+    expectTranscript("kit restore", OPEN, await restore(), [], "another identity");
+    expect(readdirSync(".")).toEqual([]);
+  });
+
+  test("a damaged identity is not quoted", async () => {
+    put("../key.txt", identity.slice(0, -1));
+    const { status, complained } = await restore();
+    expect([status, complained.toUpperCase().includes(identity.slice(20, 40))]).toEqual([2, false]);
+  });
+
+  test.each(["utf8", "utf16le"] as const)(
+    "an armored kit and a key file in %s with BOM and CRLF open",
+    async (encoding) => {
+      const saved = (text: string): Buffer => Buffer.from(`\uFEFF${text.replaceAll("\n", "\r\n")}`, encoding);
+      put("../kit.age", saved((await import("age-encryption")).armor.encode(readFileSync("../kit.age"))));
+      put("../key.txt", saved(`${identity}\n`));
+      expect((await restore()).status).toBe(0);
+    },
+  );
+
+  async function archive(manifest: object): Promise<Buffer> {
+    const zip = new ZipFile();
+    const whole = { version: 1, environment: "production", createdAt: KIT.createdAt, files: [], ...manifest };
+    zip.addBuffer(Buffer.from(JSON.stringify(whole)), "manifest.json");
+    zip.end();
+    return buffer(zip.outputStream);
+  }
+
+  test.each(["../x", "a/../../x", ".git/config", ".GIT/config", "node_modules/x", "a\\b", "a/", "."])(
+    "the path %s is refused",
+    async (path) =>
+      expect(unpackKit("kit", await archive({ files: [path] }))).rejects.toEqual(
+        problem("kit-invalid", { why: `it names the path ${JSON.stringify(path)}` }),
+      ),
+  );
+
+  test("a later format, a missing entry and other content are refused", async () => {
+    for (const content of [await archive({ version: 2 }), await archive({ files: ["x"] }), Buffer.from("a letter")]) {
+      const { sealed, key } = await encrypt(content, { recipients: [] });
+      const plain = await decrypt("kit", Buffer.from(sealed), async () => key);
+      await expect(unpackKit("kit", plain)).rejects.toEqual(problem("kit-invalid"));
+    }
+  });
+});
+
+describe("secrets", () => {
+  test("an empty store gets every field and every empty path, once", async () => {
+    const { store, writes } = new KeyValueDouble();
+    for (let round = 0; round < 2; round++) await restoreSecrets(env, store, KIT.secrets, "refuse");
+    expect([(await readSecrets(env, store)).secrets, writes.length]).toEqual([KIT.secrets, 3]);
+  });
+
+  test("another value stops all writes, unless it is to be kept or replaced", async () => {
+    const vault = new KeyValueDouble();
+    vault.paths.set("app/trading", { version: 1, fields: { BINGX_API_KEY: "rotated", BINGX_SECRET_KEY: "added" } });
+    await expect(restoreSecrets(env, vault.store, KIT.secrets, "refuse")).rejects.toMatchObject({
+      options: { problems: ["BINGX_API_KEY"] },
+    });
+    expect(vault.writes).toEqual([]);
+    await restoreSecrets(env, vault.store, KIT.secrets, "keep");
+    expect([vault.field("BINGX_API_KEY"), vault.field("BACKUP_KEY")]).toEqual(["rotated", "it's the key"]);
+    await restoreSecrets(env, vault.store, KIT.secrets, "overwrite");
+    expect([vault.field("BINGX_API_KEY"), vault.field("BINGX_SECRET_KEY")]).toEqual(["bingx", "added"]);
+  });
+
+  test("the kit of another environment is refused", async () => {
+    const { status, complained } = await gvfxKit(
+      () => ({ ...env, name: "staging" }),
+      ["restore", ...OPEN, "--secrets"],
+    );
+    expect([status, complained]).toEqual([1, expect.stringContaining('belongs to "production"')]);
+  });
+
+  test("keys prints only what a restore needs, and not to a terminal", async () => {
+    expectTranscript("kit keys", OPEN, await gvfxKit(noEnvironment, ["keys", ...OPEN]));
+    const onTerminal = await gvfxKit(noEnvironment, ["keys", ...OPEN], { terminal: true });
+    expectTranscript("kit keys", OPEN, onTerminal, [], "not to a terminal");
+  });
+});

@@ -1,0 +1,79 @@
+/** Steps that the runbooks of a lost laptop, secret store or cluster share. */
+import { kvPaths } from "../../../contracts/kv";
+import type { Environment } from "../../../environments/schema";
+import type { RunbookStep } from "./runbook";
+import { code } from "./shell";
+
+export const KIT_NOTE =
+  "KIT is the newest [recovery kit](../kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
+
+/** For a cluster whose stored tokens may be lost with it. */
+export function firstDeployCredentials(gvfx: string): string {
+  return (
+    "Export the credentials of a [first deploy](../../README.md#your-own-platform), with Consul's management token. Then set the addresses: " +
+    code(`eval "$(${silent(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT`) +
+    ". With HCP Terraform, export foundation's `management-token` as `NOMAD_TOKEN`."
+  );
+}
+
+export const silent = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
+
+export const stopTrading = (env: Environment): string =>
+  `Let nobody trade: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}.`;
+
+export function restoreKitFiles(gvfx: string): RunbookStep {
+  return {
+    title: "restore the kit into a fresh clone",
+    actions: [
+      "Clone the repository, and install its packages with npm ci.",
+      `Write the states, the environment file, the CA file and the image lock: ${code(`${gvfx} kit restore KIT`)}.`,
+    ],
+    proves: "this clone has what the lost machine had",
+    normal: "every file is unchanged",
+    look: [`${gvfx} kit restore KIT`],
+    otherwise: [
+      "If a committed file differs, decide which is newer: `--keep-existing` keeps the clone's, `--overwrite` takes the kit's.",
+      "If it names another revision, check that out, unless you have deployed a later one.",
+    ],
+  };
+}
+
+export function restoreFromS3(env: Environment, gvfx: string): RunbookStep {
+  return {
+    title: "restore the data from S3",
+    actions: [
+      `See what S3 has. Later writes are lost: ${code(`${gvfx} data backups --from s3`)}.`,
+      `Restore the newest recovery point: ${code(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
+      `Start Postgres, MinIO, Convex and the backups: ${code(`${gvfx} deploy data-plane --alone`)}.`,
+    ],
+    proves: "the running database is the restored one",
+    normal: "the hashes equal those in the restore's report",
+    look: [`${gvfx} data fingerprint`],
+    otherwise: [
+      "If a job refuses an empty volume, the restore is missing. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",
+      "If the key does not open the repository, it was rotated after this kit was created. Use a later kit.",
+    ],
+  };
+}
+
+export function resumeTrading(gvfx: string): RunbookStep {
+  return {
+    title: "reconcile, then resume trading",
+    actions: [
+      "**Orders after the recovery point exist only at the exchange, and a kill switch that was set after it is off again.** " +
+        "Set every agent's kill switch, and compare the exchange's open orders and positions with the app's.",
+      `Make sure that [no legacy worker runs](../legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}, and clear the kill switches. ` +
+        "Before the cutover, give it to legacy instead.",
+      createNewKit(gvfx),
+    ],
+    proves: "the platform has recovered",
+    normal: "one worker, fresh data, a current kit, and a backup within one `interval`",
+    look: [`${gvfx} lease status`, `${gvfx} status`],
+    otherwise: [
+      "If the exchange refuses the new machines, add their public addresses to the API key and to `egress.addresses`.",
+      `List the failed deployments: ${code(`${gvfx} why`)}.`,
+    ],
+  };
+}
+
+export const createNewKit = (gvfx: string): string => `Create a new kit: ${code(`${gvfx} kit create NEW_FILE`)}.`;

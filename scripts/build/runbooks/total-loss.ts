@@ -1,0 +1,82 @@
+/** Everything is lost but the S3 bucket and the recovery kit. */
+import type { Environment } from "../../../environments/schema";
+import { kvPaths } from "../../../contracts/kv";
+import {
+  firstDeployCredentials,
+  KIT_NOTE,
+  restoreFromS3,
+  restoreKitFiles,
+  resumeTrading,
+  stopTrading,
+} from "./recovery";
+import type { Runbook } from "./runbook";
+import { code, terraformIn } from "./shell";
+
+/** Foundation's step that turns Nomad's ACLs on. It depends on the installation of every node, and on no Nomad resource. */
+const ACL_BOOTSTRAP = "terraform_data.acl_bootstrap_22DF3AA0";
+
+export function totalLoss(env: Environment, gvfx: string): Runbook {
+  const { traffic } = kvPaths(env.nomad.namespace);
+  return {
+    name: "total-loss",
+    title: "Everything is lost",
+    intro: [
+      "No Nomad server is left. Consul, Vault, the registry and the laptop may be lost too. **Open positions stay at the exchange; manage them there.**",
+      "This page needs the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit. It rebuilds the platform with its old CA and secrets, " +
+        "so Convex keeps its instance secret and admin key. Writes since the last copy to S3 are lost: at most one `interval` and one run.",
+      "**Keep the order.** Run neither `secrets init` nor a `deploy` without a stack's name before step 5. If the laptop is left, skip step 1.",
+      KIT_NOTE,
+    ],
+    steps: [
+      restoreKitFiles(gvfx),
+      {
+        title: "install an empty cluster",
+        actions: [
+          "Make sure that the old machines stay off, and remove them from the tailnet.",
+          "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and what else is lost: [Consul's servers](../existing-consul.md), an empty Vault if you use one, " +
+            "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
+          "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
+            "Remove `nomad.adopt`, and make sure that `dataPlane.initializeEmptyVolumes` is not set.",
+          firstDeployCredentials(gvfx),
+          stopTrading(env),
+          `Synthesize foundation: ${code(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
+          `Install the nodes, with the old management token: ${code(`${terraformIn(env, "foundation")} apply -target=${ACL_BOOTSTRAP} -replace=${ACL_BOOTSTRAP}`)}.`,
+          `Recreate the namespace, tokens and identities: ${code(`${gvfx} deploy foundation`)}.`,
+        ],
+        proves: "Nomad runs on the new machines",
+        normal: "no change",
+        look: [`${gvfx} diff foundation`],
+        otherwise: [`Check the machines with ${code(`${gvfx} doctor`)}, and repeat the step that failed.`],
+      },
+      {
+        title: "restore the secrets",
+        actions: [
+          `Store the secrets, and the cutover's switches and ledger: ${code(`${gvfx} kit restore KIT --secrets`)}.`,
+          `If you moved the traffic after the kit was created, set Consul's key ${traffic} to legacy or nomad again.`,
+        ],
+        proves: "the kit's keys open the off-site backup",
+        normal: "it lists recovery points",
+        look: [`${gvfx} data backups --from s3`],
+        otherwise: [
+          "If S3 refuses the keys, create new ones there, and store them with `secrets put BACKUP_S3_KEY_ID --overwrite` and likewise `BACKUP_S3_SECRET_KEY`.",
+          "If the data node's disk survived, its data is newer than any backup: in step 4 only deploy data-plane.",
+        ],
+      },
+      restoreFromS3(env, gvfx),
+      {
+        title: "start the app without its worker",
+        actions: [
+          `End the restore: ${code(`${gvfx} data restore --start`)}.`,
+          `Deploy the rest. The worker waits for the lease: ${code(`${gvfx} deploy app cutover`)}.`,
+        ],
+        proves: "the API serves the restored data, and nothing trades",
+        normal: "no failed deployment",
+        look: [`${gvfx} why`],
+        otherwise: [
+          "Every token but Nomad's management token is new. Give the new ones to pipelines, [HCP Terraform](../hcp.md) and a [legacy worker under the lease](../legacy-lease.md).",
+        ],
+      },
+      resumeTrading(gvfx),
+    ],
+  };
+}
