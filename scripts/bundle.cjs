@@ -162,7 +162,8 @@ function takePathAsTyped() {
 /**
  * Runs an entry in this process, with V8's code cache: compiling the bundle is a
  * third of a run otherwise. V8 tells sources apart by length alone, so the cache
- * carries the bundle's hash in its name.
+ * carries the bundle's hash in its name. Node's version too: V8 accepts the cache
+ * of another minor release, and then crashes.
  */
 function run(entry) {
   takePathAsTyped();
@@ -170,7 +171,7 @@ function run(entry) {
     const { file, text, hash, sources } = freshBundle(entry);
     // Whoever keeps what follows from the sources alone can tell whether they are the same. Programs of runtime/ are in no bundle, and packages among no sources.
     process.env.GVFX_BUNDLE = `${hash} ${sources}`;
-    const cacheFile = file.replace(/\.cjs$/, `.${hash.slice(0, 16)}.cache`);
+    const cacheFile = file.replace(/\.cjs$/, `.${sha256(`${hash} ${process.version}`).slice(0, 16)}.cache`);
     const cachedData = existsSync(cacheFile) ? readFileSync(cacheFile) : undefined;
     const script = wrapped(text.toString("utf8"), file, cachedData);
     evaluated(script, file, () => build(entry, "external").outputFiles.find(({ path }) => path.endsWith(".map")).text);
