@@ -19,6 +19,7 @@ export const GVFX = "npm run gvfx --";
 const COMMAND =
   /`((?:npm|eval|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
 const LOG = ".gvfx/lab/logs/runbooks.log";
+const KIT_PROMPTS = ["? Passphrase of the kit:", "? Passphrase of the new kit:", "? Repeat it:"];
 const TWO_WORKERS = /two workers|more than one worker/i;
 
 export interface RunOptions {
@@ -140,8 +141,8 @@ export class Operator {
       raw += text;
       const unread = stripVTControlCharacters(raw.slice(answered));
       // A prompt is drawn again while it is answered.
-      const prompt = passphrase && /\? (Passphrase of the (?:new )?kit|Repeat it):\s*$/.exec(unread)?.[1];
-      const answer = prompt && !prompts.has(prompt) ? passphrase : answerTo(unread, unsealKey);
+      const prompt = KIT_PROMPTS.find((text) => unread.includes(text) && !prompts.has(text));
+      const answer = prompt ? (passphrase ?? "") : answerTo(unread, unsealKey);
       if (prompt) prompts.add(prompt);
       if (answer === undefined) return;
       answered = raw.length;
