@@ -5,7 +5,6 @@
 import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { LAB_S3 } from "../../environments/lab-s3";
 import { laptopLost } from "../../scripts/build/runbooks/laptop-lost";
@@ -24,7 +23,7 @@ import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { describeUnless } from "../systems/terraform/terraform";
-import { backup, type Fingerprint } from "./backups";
+import { awaitStream, backup, type Fingerprint } from "./backups";
 import {
   askConsul,
   CONVEX,
@@ -100,7 +99,7 @@ async function kitState(operator: Operator): Promise<string> {
     env: { GVFX_ENV: operator.selector },
     accept: [0, 1, 3],
   });
-  return (JSON.parse(output) as { recoveryKit: { state: string } }).recoveryKit.state;
+  return (JSON.parse(output) as { kit: { state: string } }).kit.state;
 }
 
 async function storeFile(): Promise<string> {
@@ -153,6 +152,7 @@ describeUnless(labMissing(), "total loss", () => {
     await operator.run(`${GVFX} secrets init </dev/null`);
     // As after a cutover.
     await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+    await awaitStream();
     await backup();
   });
 
@@ -206,9 +206,9 @@ describeUnless(labMissing(), "total loss", () => {
     await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
     await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
     const storageId = await storeFile();
-    // The worker's last writes, and the stream's next mark.
-    await sleep(15_000);
+    await awaitStream();
     const before: Before = { storageId, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
+    await awaitStream();
     await backup();
     expect(await readFingerprint()).toEqual(before.fingerprint);
     expect(before.fingerprint.convex).toContainEqual(expect.objectContaining({ name: "ingestion_runs" }));
@@ -289,6 +289,7 @@ describeUnless(labMissing(), "total loss", () => {
       // Stands for the operator who makes sure that no legacy worker runs.
       await connectToLegacyHost(connect(operator.env)).stop("worker");
       await act(operator, resume, kits);
+      await awaitStream();
       await backup();
       await operator.awaitChecks(resume.look, 240);
       expect(await kitState(operator)).toBe("current");
