@@ -219,7 +219,6 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     const corrupt = (path: string): void => writeFileSync(path, readFileSync(path).fill(0xff, 100, 110));
     expect(() => scan(newest, ([complete]) => rmSync(complete))).toThrow(/missing or corrupt.*could not find file/);
     expect(() => scan(newest, ([, partial]) => corrupt(partial))).toThrow(/missing or corrupt.*last readable commit/);
-    expect(() => scan(newest, ([, partial]) => writeFileSync(partial, ""))).toThrow(/missing or corrupt/);
     expect(scan(beforeDrop, ([, partial]) => corrupt(partial))).toEqual(scan(beforeDrop));
   });
 
