@@ -169,6 +169,15 @@ job "gvfx-guardian" {
       }
 
       template {
+        destination          = "local/backup-stream.mjs"
+        data                 = file("runtime/guardian/backup-stream.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
         destination          = "local/backup.mjs"
         data                 = file("runtime/guardian/backup.mjs")
         env                  = false
@@ -412,6 +421,11 @@ job "gvfx-guardian" {
               "lateAfterMs": 1800000,
               "variable": "gvfx/backup/status"
             },
+            "backupStream": {
+              "job": "gvfx-backup-stream",
+              "maxLagMs": 120000,
+              "variable": "gvfx/backup/stream"
+            },
             "environment": "production",
             "givenUpJobs": {
               "alertAfter": 3,
@@ -523,7 +537,8 @@ job "gvfx-guardian" {
               "alertAfter": 3,
               "firstPauseMs": 30000,
               "ids": [
-                "gvfx-gateway"
+                "gvfx-gateway",
+                "gvfx-backup-stream"
               ],
               "longestPauseMs": 600000,
               "lookIntervalMs": 5000

@@ -251,6 +251,7 @@ job "gvfx-objectstore" {
             mc --quiet version enable "gvfx/$bucket" >/dev/null
             mc --quiet ilm rule import "gvfx/$bucket" </local/lifecycle.json >/dev/null
           done
+          mc --quiet mb --ignore-existing gvfx/gvfx-backup-marker
           user() { # POLICY KEY SECRET
             printf '%s\n%s\n' "$2" "$3" | mc --quiet admin user add gvfx >/dev/null
             mc --quiet admin policy create gvfx "$1" "/local/$1-policy.json" >/dev/null
@@ -364,6 +365,24 @@ job "gvfx-objectstore" {
                   "arn:aws:s3:::convex-modules/*",
                   "arn:aws:s3:::convex-files/*",
                   "arn:aws:s3:::convex-search/*"
+                ]
+              },
+              {
+                "Effect": "Allow",
+                "Action": [
+                  "s3:ListenNotification"
+                ],
+                "Resource": [
+                  "arn:aws:s3:::*"
+                ]
+              },
+              {
+                "Effect": "Allow",
+                "Action": [
+                  "s3:PutObject"
+                ],
+                "Resource": [
+                  "arn:aws:s3:::gvfx-backup-marker/*"
                 ]
               }
             ]

@@ -122,6 +122,10 @@ job "gvfx-postgres" {
           "shared_buffers=512MB",
           "-c",
           "hba_file=/local/pg_hba.conf",
+          "-c",
+          "max_slot_wal_keep_size=4096MB",
+          "-c",
+          "wal_compression=on",
         ]
       }
 
@@ -298,6 +302,9 @@ job "gvfx-postgres" {
           ALTER ROLE gvfx_backup LOGIN REPLICATION NOSUPERUSER NOCREATEDB NOCREATEROLE PASSWORD :'backup_password';
           SELECT format('CREATE DATABASE %I OWNER convex', :'convex_database') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'convex_database') \gexec
           SELECT 'CREATE DATABASE gvfx OWNER gvfx' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'gvfx') \gexec
+          -- A receiver drops the label of its previous stream, but cannot know those of a backup volume that was replaced.
+          SELECT count(pg_drop_replication_slot(slot_name)) AS dropped FROM (SELECT slot_name FROM pg_replication_slots
+            WHERE starts_with(slot_name, 'gvfx_stream_') ORDER BY slot_name DESC OFFSET 1) AS orphans \gset
           \connect gvfx
           CREATE SCHEMA IF NOT EXISTS gvfx_platform;
           CREATE OR REPLACE FUNCTION gvfx_platform.serialize_ddl() RETURNS event_trigger LANGUAGE plpgsql SET search_path = pg_catalog
