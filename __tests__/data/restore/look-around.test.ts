@@ -88,5 +88,6 @@ test("the lab without its data node is restored from the backups on the node tha
   expect("plan" in planned && planned.plan.steps.find(({ kind }) => kind === "stop-jobs")).toEqual({
     kind: "stop-jobs",
     jobs: ["gvfx-worker", "gvfx-api"],
+    lostNode: "server-1",
   });
 });
