@@ -18,7 +18,7 @@ import { run } from "../../systems/run";
 /** Most of the app's data is market data; the rest is model artefacts. */
 const FILE_SHARE = 0.25;
 /** A row of bingx_trades on disk. */
-const TRADE_BYTES = 108;
+const TRADE_BYTES = 117;
 
 /** Runs `gvfx data ...` in the lab, never in the environment that the shell has selected. */
 async function gvfxData(args: readonly string[], accept: readonly number[] = [0]): Promise<string> {
