@@ -12,6 +12,9 @@ runs:
         copy hashicorp/consul:1.21.4 /bin/consul
         copy oven/bun:1-debian /usr/local/bin/bun
         copy restic/restic:0.18.1 /usr/bin/restic
+        copy pgsty/silo:RELEASE.2026-10-26T00-00-00Z /usr/bin/silo
+        copy pgsty/silo:RELEASE.2026-10-26T00-00-00Z /usr/bin/mc
+        sudo ln -s silo /usr/local/bin/minio
         copy prom/prometheus:v3.14.0 /bin/promtool
         for image in debian:bookworm-slim postgres:17-bookworm pgsty/silo:RELEASE.2026-10-26T00-00-00Z; do
           docker pull --quiet "$image"
