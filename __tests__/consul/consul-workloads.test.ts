@@ -93,7 +93,7 @@ describe("jobs", () => {
 
   test("one without a role logs in to Consul nowhere: no service, no key, no identity of its own", () => {
     const without = JOB_KEYS.filter((key) => !KEYS.includes(key));
-    expect(without).toEqual(["backup", "images", "binanceBackfill"]);
+    expect(without).toEqual(["backup", "backupStream", "images", "binanceBackfill"]);
     for (const group of without.flatMap((key) => job(key).TaskGroups)) {
       expect(group.Services).toEqual([]);
       for (const task of group.Tasks) {

@@ -125,13 +125,13 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       receiver.setFreeSpace(3_000);
     }, "after-pause"));
 
-  test("stopped, it blocks no write and pg_wal stays bounded; then the chain is broken", async () => {
+  test("frozen, it blocks neither writes nor checkpoints and pg_wal stays bounded; then the chain is broken", async () => {
     const ended = await expectNewStream(async () => {
-      await receiver.stop();
+      // These calls are synchronous, so the proxy accepts no new connection either.
+      receiver.hangConnections();
       for (let segments = 0; segments < 12; segments++) nextSegment();
-      server.sql("CHECKPOINT");
+      server.sql("SET statement_timeout = '30s'; CHECKPOINT");
       expect(Number(server.sql("SELECT sum(size) FROM pg_ls_waldir()"))).toBeLessThanOrEqual(Size.mebibytes(96).bytes);
-      await receiver.start();
     });
     expect(ended).toEqual({ reason: expect.stringContaining("maxSlotWal"), pages: true });
     expect(receiver.read("broken")).toMatch(/^\d{4}-\d\d-\d\dT[\d:]{8}Z the receiver fell behind/);

@@ -9,12 +9,14 @@ import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
+import { NomadApi, parseBody } from "../../systems/nomad/api";
 import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
 /** A backup of everything, and the check of its repository. */
 const RUN_WITHIN = Duration.minutes(30);
+const STOPPED_WITHIN = Duration.seconds(30);
 const LOOK_EVERY = Duration.seconds(2);
 
 /** @throws MissingCredential, or Error when a lab is not up */
@@ -27,6 +29,16 @@ export function operatorRestarter(connection: Connection): Restarter {
 
   const passing = (service: string) =>
     consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
+  // Nomad does not replace a system job's stopped allocation. A later evaluation does, once the stop has been scheduled.
+  const replaceStopped = async (job: string, copy: string): Promise<void> => {
+    await pollUntil(
+      () => nomad.desiredAllocations(job),
+      (copies) => copies.every(({ id }) => id !== copy),
+      { ms: STOPPED_WITHIN.milliseconds, everyMs: LOOK_EVERY.milliseconds, clock },
+    );
+    const api = new NomadApi(connection.nomad("operator"));
+    parseBody(await api.send(`/v1/job/${job}/evaluate`, { method: "PUT", body: { JobID: job } }), `evaluating ${job}`);
+  };
   return {
     async copies(job) {
       const [copies, registered, ...services] = await Promise.all([
@@ -46,7 +58,11 @@ export function operatorRestarter(connection: Connection): Restarter {
       return [...there, ...Array.from({ length: Math.max(0, count - there.length) }, () => ({ id: "", well: false }))];
     },
     underWay: async (job) => (await nomad.running()).some((copy) => copy.job.startsWith(`${job}/`)),
-    stop: (copy) => nomad.stopAllocation(copy),
+    async stop(copy) {
+      const job = (await nomad.running()).find(({ id }) => id === copy)?.job;
+      await nomad.stopAllocation(copy);
+      if (SYSTEM_JOBS.some((system) => system === job)) await replaceStopped(job!, copy);
+    },
     leaseHolder: async () =>
       assessLease(await readLease(lease.sources), leaseCommands(connection.env)).holder?.worker?.allocation,
     async runNow(job) {

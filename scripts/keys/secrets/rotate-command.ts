@@ -7,6 +7,7 @@ import { EXIT } from "../../command/exit-codes";
 import { claimOrConfirm, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
+import { createKitCommand } from "../kit/status";
 import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
 import { nameOfFile, type GivenValues } from "./given";
 import { restartJobs, rotatable, rotateSecrets, type Restarter } from "./rotate";
@@ -48,6 +49,7 @@ Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrup
         logError(
           `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
+        logError(`create a new recovery kit: ${createKitCommand(env)}`);
         return EXIT.ok;
       }),
     );
