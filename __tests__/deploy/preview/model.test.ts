@@ -112,7 +112,7 @@ describe("jobs", () => {
     expect(job(JOBS.backup)).toMatchObject({
       kind: "periodic",
       count: 1,
-      nodes: ["server-2"],
+      nodes: ["server-1", "server-2"],
       kept: false,
       volume: JOBS.backup,
       health: [],

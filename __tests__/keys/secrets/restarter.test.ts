@@ -28,7 +28,11 @@ test.each([
     response.end(JSON.stringify(method === "GET" ? [allocation] : { EvalID: "e-1" }));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const endpoint = { addresses: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`], token: "token" };
+  const endpoint = {
+    addresses: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],
+    token: "token",
+    transport: {},
+  };
   const connection = { env: environment, nomad: () => ({ ...endpoint, namespace: "gvfx" }), consul: () => endpoint };
   try {
     await operatorRestarter(connection as unknown as Connection).stop("a-1");
