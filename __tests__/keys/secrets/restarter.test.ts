@@ -21,7 +21,10 @@ test.each([
       TaskGroup: "group",
       NodeID: "node-2",
       NodeName: "server-2",
+      JobType: job === JOBS.backupStream ? "system" : "service",
       CreateIndex: 1,
+      CreateTime: 1,
+      ModifyTime: 1,
       ClientStatus: "running",
       DesiredStatus: writes.length > 0 ? "stop" : "run",
     };

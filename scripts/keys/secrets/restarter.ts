@@ -9,7 +9,8 @@ import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
-import { NomadApi, parseBody } from "../../systems/nomad/api";
+import { NomadApi } from "../../systems/nomad/api";
+import { evaluateJob } from "../../systems/nomad/dead-allocations";
 import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
@@ -36,8 +37,7 @@ export function operatorRestarter(connection: Connection): Restarter {
       (copies) => copies.every(({ id }) => id !== copy),
       { ms: STOPPED_WITHIN.milliseconds, everyMs: LOOK_EVERY.milliseconds, clock },
     );
-    const api = new NomadApi(connection.nomad("operator"));
-    parseBody(await api.send(`/v1/job/${job}/evaluate`, { method: "PUT", body: { JobID: job } }), `evaluating ${job}`);
+    await evaluateJob(new NomadApi(connection.nomad("operator")), job);
   };
   return {
     async copies(job) {

@@ -3,7 +3,7 @@
  * (docs/decisions/0011-system-jobs.md); the guardian does, where it runs.
  */
 import { z } from "zod";
-import type { NomadApi } from "./api";
+import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type Allocation } from "./schemas";
 
 export interface DeadAllocation {
@@ -32,6 +32,11 @@ function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): 
 /** The command that reschedules a job's failed allocations without changing the job. */
 export function evaluationCommand(namespace: string, job: string): string {
   return `nomad job eval -namespace ${namespace} -force-reschedule ${job}`;
+}
+
+/** Has Nomad place a system job on the nodes that lack it. @throws UnexpectedResponse when Nomad refuses */
+export async function evaluateJob(nomad: NomadApi, job: string): Promise<void> {
+  parseBody(await nomad.send(`/v1/job/${job}/evaluate`, { method: "PUT", body: { JobID: job } }), `evaluating ${job}`);
 }
 
 /** The command that reschedules an allocation. */
