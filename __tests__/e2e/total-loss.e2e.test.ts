@@ -2,7 +2,7 @@
  * A lost laptop, a lost secret store, and then the loss of everything but an S3 bucket and the kit: `npm run test:total-loss`.
  * Each laptop is a fresh clone of HEAD, and the commands are the runbooks'. With GVFX_E2E_KEEP and GVFX_E2E_REUSE, `-t` repeats a step.
  */
-import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
@@ -45,6 +45,7 @@ import { log, secondsSince, step } from "./sequence";
 
 const CHECKOUT = process.cwd();
 const FOLDER = join(tmpdir(), "gvfx-total-loss");
+const REPORTS = ".gvfx/lab/data/restore";
 const REBUILT = "lab-rebuilt";
 /** Not named like the lab's containers, so `lab down` leaves it. */
 const S3 = "gvfx-offsite-s3";
@@ -92,6 +93,11 @@ const storedSecrets = async () => (await readSecrets(environment, connect(enviro
 async function readFingerprint(): Promise<Fingerprint> {
   const { convex, tables } = JSON.parse((await gvfxData(["fingerprint", "--json"])).output) as Fingerprint;
   return { convex, tables };
+}
+
+/** Convex rewrites the one row of its lease whenever it starts. */
+function withoutLease({ convex, tables }: Fingerprint): Fingerprint {
+  return { convex, tables: tables.filter((table) => !(table as { name: string }).name.endsWith(".public.lease")) };
 }
 
 async function kitState(operator: Operator): Promise<string> {
@@ -265,17 +271,25 @@ describeUnless(labMissing(), "total loss", () => {
       expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain("not the first boot");
     });
 
-    step("the restored data has the fingerprints and the file of before", 12, async () => {
+    step("the data is restored from S3", 12, async () => {
       const operator = await openShell();
       await act(operator, data, kits);
       await operator.runAll(data.look);
+    });
+
+    step("every table and the file are as before", 3, async () => {
+      await useClone("third");
       const { fingerprint, storageId } = readBefore();
-      expect(await readFingerprint()).toEqual(fingerprint);
+      const report = readdirSync(REPORTS).find((name) => name.endsWith("-in-place.json"))!;
+      expect(JSON.parse(readFileSync(join(REPORTS, report), "utf8"))).toMatchObject(fingerprint);
+      expect(withoutLease(await readFingerprint())).toEqual(withoutLease(fingerprint));
       expect(await readFile(storageId)).toBe(CONTENT);
     });
 
     step("the app runs, and nothing trades until the operator says so", 12, async () => {
       const operator = await openShell();
+      // A new lab's legacy host starts its worker, which had been stopped before the loss.
+      await connectToLegacyHost(connect(operator.env)).stop("worker");
       const since = new Date();
       await act(operator, app, kits);
       await operator.runAll(app.look);
@@ -286,8 +300,6 @@ describeUnless(labMissing(), "total loss", () => {
 
     step("trading and off-site backups resume", 10, async () => {
       const operator = await openShell();
-      // Stands for the operator who makes sure that no legacy worker runs.
-      await connectToLegacyHost(connect(operator.env)).stop("worker");
       await act(operator, resume, kits);
       await awaitStream();
       await backup();

@@ -19,7 +19,7 @@ export function firstDeployCredentials(gvfx: string): string {
 export const silent = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
 
 export const stopTrading = (env: Environment): string =>
-  `Let nobody trade: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}.`;
+  `Let nobody trade: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
 
 export function restoreKitFiles(gvfx: string): RunbookStep {
   return {
@@ -47,7 +47,8 @@ export function restoreFromS3(env: Environment, gvfx: string): RunbookStep {
       `Start Postgres, MinIO, Convex and the backups: ${code(`${gvfx} deploy data-plane --alone`)}.`,
     ],
     proves: "the running database is the restored one",
-    normal: "the hashes equal those in the restore's report",
+    normal:
+      "the hashes equal those in the restore's report, except that of Convex's lease table, which it rewrites when it starts",
     look: [`${gvfx} data fingerprint`],
     otherwise: [
       "If a job refuses an empty volume, the restore is missing. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",
