@@ -36,6 +36,9 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   "secrets put": "ALERT_TOKEN",
   "secrets rotate": "API_TOKEN",
   "secrets restart": "gvfx-api",
+  "kit create": "none.age",
+  "kit restore": "none.age",
+  "kit keys": "none.age",
   "images push": "--source .",
   "images resolve": "backend=1",
   "images mirror": `--role backend --from origin.invalid/image@sha256:${"a".repeat(64)}`,
@@ -54,8 +57,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
 };
 /** They write into the checkout, start local tools or take their address as an argument. */
 const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill report"];
-/** They end for another reason: doctor lists the values, init reads no environment, and the others need a lab, GitHub, HCP Terraform or a snapshot. */
-const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate)\b/;
+/** They end for another reason: doctor lists the values, init reads no environment, and the others need a lab, GitHub, HCP Terraform, a snapshot or a kit. */
+const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate|kit (restore|keys))\b/;
 
 const namesBelow = (command: Command): string[] => [
   ...(command.parent && (command.commands.length === 0 || answersItself(command)) ? [commandPath(command)] : []),

@@ -33,7 +33,7 @@ export function laptopLost(env: Environment, gvfx: string): Runbook {
         actions: [
           "Remove its device from the tailnet and its SSH key from every machine. Revoke its tokens at Consul, Vault, Tailscale, Vultr and the registry.",
           `Replace what the states hold: ${code(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
-          "Its tokens could read every secret. [Rotate them](../secrets.md#rotation), the exchange's keys first.",
+          "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../secrets.md#rotation), the exchange's keys first.",
           createNewKit(gvfx),
         ],
         proves: "the old states open nothing",
