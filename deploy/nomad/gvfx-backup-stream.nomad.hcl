@@ -138,8 +138,10 @@ job "gvfx-backup-stream" {
           # Above the reserve: what may arrive between two checks. Receiving resumes at twice this, so that it does not flap.
           readonly MARGIN_MIB=128
           # Both ends give up on a silent peer. An idle session of a lost node would otherwise occupy a WAL sender for hours.
+          # The server needs tcp_user_timeout too: when a checkpoint terminates the WAL sender of a frozen receiver to release its
+          # slot, that sender blocks writing its last message, beyond wal_sender_timeout, and no checkpoint ever finishes.
           readonly CONNECTION="$POSTGRES_SERVER application_name=gvfx-backup-stream connect_timeout=5 tcp_user_timeout=$${TIMEOUT_SECONDS}000
-            options='-c wal_sender_timeout=$${TIMEOUT_SECONDS}s -c idle_session_timeout=$((TIMEOUT_SECONDS * 6))s'"
+            options='-c wal_sender_timeout=$${TIMEOUT_SECONDS}s -c tcp_user_timeout=$${TIMEOUT_SECONDS}s -c idle_session_timeout=$((TIMEOUT_SECONDS * 6))s'"
 
           log() { echo "wal: $1" >&2; }
 
@@ -328,7 +330,10 @@ job "gvfx-backup-stream" {
             if ! { mkdir -p "$folder/wal" && : >"$folder/wal/$segment.partial"; }; then fail "cannot create $folder"; fi
             replace_file "$folder/stream.json" \
               "{\"version\":1,\"id\":\"$id\",\"systemIdentifier\":\"$server_system\",\"timeline\":$timeline,\"startLsn\":\"$server_lsn\"}"
-            query "CREATE_REPLICATION_SLOT $STREAM_SLOT_PREFIX$id PHYSICAL"
+            if ! try_query "CREATE_REPLICATION_SLOT $STREAM_SLOT_PREFIX$id PHYSICAL"; then
+              rm -rf "$folder"
+              fail "Postgres refuses a replication slot: $answer"
+            fi
             replace_file "$STREAMS_FOLDER/current" "$id"
             log "stream $id begins at $server_lsn on timeline $timeline"
           }

@@ -186,7 +186,8 @@ job "gvfx-backup" {
             wait "$program"
           }
           started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-          run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup --dbname="$POSTGRES_SERVER connect_timeout=10" --no-password --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
+          # Without the timeout, a frozen client whose slot exceeds maxSlotWal blocks the server's checkpoints.
+          run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
           finished=$(date -u +%Y-%m-%dT%H:%M:%SZ)
           # The log is read by the tool of another major version as little as by another server: its files are compared, not parsed, then.
           parse=
