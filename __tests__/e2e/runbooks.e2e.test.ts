@@ -191,7 +191,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await prepareMachines(operator, ["server-1", "server-2", "witness"], "(nomad|consul)");
     await operator.follow(synth, { accept: [1, 2] });
     await operator.follow(install);
-    const [folder] = /\/srv\/gvfx\/gvfx-restore-\w+/.exec(await operator.follow(fetch))!;
+    const [folder] = /\/srv\/gvfx\/gvfx-restore-[\w-]+/.exec(await operator.follow(fetch))!;
     const FILE = ".gvfx/lab/nomad.snap";
     await operator.run(`${sshTo(operator.env, "server-2")} cat ${folder}${/<folder>([^`]+)/.exec(fetch)![1]} >${FILE}`);
     await operator.follow(restore, { values: { FILE } });
