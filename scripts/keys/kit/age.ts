@@ -106,6 +106,6 @@ export function parseIdentities(file: string, text: string): string[] {
     "kit-identity",
     { file },
     `${file} has no age private key (AGE-SECRET-KEY-1…).\n` +
-      `Fix: name the file that age-keygen wrote. If that is encrypted: age -d ${file} | gvfx kit … --identity -`,
+      `Fix: name the file that age-keygen wrote. If that is encrypted: age -d ${file} | gvfx kit restore KIT --identity -`,
   );
 }
