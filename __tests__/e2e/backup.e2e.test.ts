@@ -213,6 +213,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
 
     const restoreTo = (time: string) => ["restore", "--in-place", "--to", time, "--confirm", "lab"];
     const before = await running(JOBS.api);
+    expect(before).not.toEqual([]);
     for (const refused of [secondBefore.replace(/\+00$/, ""), "2020-01-01T00:00:00Z"])
       expect((await gvfxData(restoreTo(refused), [1, 2])).said).toContain("Fix:");
     expect((await running(JOBS.api)).map(({ ID }) => ID)).toEqual(before.map(({ ID }) => ID));

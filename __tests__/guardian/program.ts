@@ -129,6 +129,12 @@ interface Program {
     alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
     busy: () => Promise<boolean>,
   ) => { look(): Promise<void>; reading(): Readonly<Record<string, number>> };
+  StuckAllocations: new (
+    settings: { ids: readonly string[]; lookIntervalMs: number; namespace: string },
+    nomad: { address: string; token: string },
+    runtime: { now: () => number; log: (level: string, message: string) => void },
+    busy: () => Promise<boolean>,
+  ) => { look(): Promise<void> };
   Spread: new (
     settings: {
       ids: readonly string[];
@@ -184,6 +190,7 @@ const MODULES = [
   "system-jobs",
   "given-up",
   "spread",
+  "stuck-allocations",
   "one-worker",
   "measured",
 ];

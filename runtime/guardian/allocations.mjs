@@ -12,7 +12,7 @@ const LONGEST_REASON = 300;
  * @property {string} ClientStatus
  * @property {string} [ClientDescription]
  * @property {number} CreateIndex
- * @property {Record<string, { Events?: { Type: string, DisplayMessage?: string }[] | null }> | null} [TaskStates]
+ * @property {Record<string, { State?: string, Events?: { Type: string, DisplayMessage?: string }[] | null }> | null} [TaskStates]
  */
 
 /** The newest allocation of each node. @param {readonly Allocation[]} allocations @returns {Allocation[]} */

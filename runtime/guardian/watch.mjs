@@ -15,6 +15,7 @@ import { Outages } from "./outages.mjs";
 import { Switches } from "./rollback.mjs";
 import { Sources } from "./sources.mjs";
 import { Spread } from "./spread.mjs";
+import { StuckAllocations } from "./stuck-allocations.mjs";
 import { SystemJobs } from "./system-jobs.mjs";
 import { judge, overall, within } from "./verdict.mjs";
 
@@ -83,6 +84,7 @@ export class Watch {
     this.backupStream = new StreamWatch({ ...settings.backupStream, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("backup", severity, summary, facts), silenceExplained);
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
     this.givenUpJobs = new GivenUpJobs({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("given-up", severity, summary, facts), async () => this.claims.inDowntime());
+    this.stuckAllocations = new StuckAllocations({ ...settings.givenUpJobs, namespace: settings.namespace }, access.nomad, runtime, async () => this.claims.inDowntime());
     this.spread = new Spread({ ...settings.spread, namespace: settings.namespace }, access.nomad, runtime, async () => this.claims.conflict() !== undefined);
     this.measured = new MeasuredAlerts(runtime.now, (severity, summary, facts) => this.alert("measured", severity, summary, facts), (labels) => this.outages.covers(labels));
     /** The last verdict of each trigger that the operator knows of. @type {Partial<Record<TriggerName, string>>} */
@@ -108,6 +110,7 @@ export class Watch {
     // Go their own way, in both modes: they take nothing away from anybody.
     void this.systemJobs.look();
     void this.givenUpJobs.look();
+    void this.stuckAllocations.look();
     void this.spread.look();
     await this.look();
     await this.sample();
