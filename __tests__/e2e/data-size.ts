@@ -10,7 +10,7 @@ import { log, secondsSince } from "./sequence";
 const TABLE = "filler";
 const FILE_BYTES = 250_000;
 const FILES_AT_ONCE = 4;
-/** About 400 bytes each, with the index. */
+/** About 550 bytes each, with the index. */
 const ROWS_AT_ONCE = 100_000;
 
 async function sql(text: string): Promise<string> {
@@ -30,10 +30,10 @@ async function addRows(): Promise<void> {
       `SELECT coalesce(max(substr(id, 3)::bigint), 0) FROM (SELECT id FROM convex_${TABLE} WHERE id >= 'zz' ORDER BY id DESC LIMIT 1) AS last`,
     ),
   );
-  await sql(`INSERT INTO convex_${TABLE} SELECT 'zz' || lpad(n::text, 30, '0'), n, json_build_object(
+  await sql(`INSERT INTO convex_${TABLE} SELECT id, n + 0.5, json_build_object('_creationTime', n + 0.5, '_id', id,
     'id', gen_random_uuid(), 'pair', 'Gold-USDT', 'trade_id', n, 'price', 2000 + random() * 100, 'quantity', random(),
     'side', 'buy', 'executed_at', clock_timestamp(), 'created_at', now(), 'source', 'bingx')
-    FROM generate_series(${last + 1}, ${last + ROWS_AT_ONCE}) AS n`);
+    FROM generate_series(${last + 1}, ${last + ROWS_AT_ONCE}) AS n, concat('zz', lpad(n::text, 30, '0')) AS id`);
 }
 
 /**
@@ -44,7 +44,7 @@ export async function growData(bytes: number): Promise<void> {
   const before = await streamStatus();
   await setJobStopped(JOBS.backupStream, true);
   await insertRow(TABLE, { first: true });
-  while ((await databaseBytes()) < bytes * 0.9 - ROWS_AT_ONCE * 200) await addRows();
+  while ((await databaseBytes()) < bytes * 0.9 - ROWS_AT_ONCE * 275) await addRows();
   for (let left = bytes * 0.1 - (await fileBytes()); left > 0; left -= FILE_BYTES * FILES_AT_ONCE)
     await Promise.all(Array.from({ length: FILES_AT_ONCE }, () => storeFile(FILE_BYTES)));
   await sql("VACUUM (FREEZE, ANALYZE)");

@@ -67,8 +67,10 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
         expect((await request(`${MOVED_CONVEX}/version`)).status).toBe(200);
         await untimed(async () => outputs.set("fingerprint", await operator.run(`${GVFX} data fingerprint`)));
       }
-      if (step.includes("(#before-trading-goes-on)"))
+      if (step.includes("(#before-trading-goes-on)")) {
         recoverySeconds = ((await resumeTrading(operator, marker)) - began) / 1_000;
+        process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
+      }
       if (step.includes("`CONVEX_URL`")) {
         const { convexUrl, envFiles } = environment.dataMove;
         await onLegacy(`sed -i 's|${convexUrl}|${operator.env.dataMove.convexUrl}|' ${envFiles.join(" ")}`);
@@ -87,7 +89,6 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   expect(await claimKinds()).not.toContain("restore");
   expect(await operator.awaitChecks([`${GVFX} lease status`], 90)).toContain("server-2");
   expect((await request("http://127.0.0.1:29090/-/healthy")).status).toBe(200);
-  process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
   expect(recoverySeconds).toBeLessThan(RTO);
   return { environment: MOVED, convexUrl: MOVED_CONVEX };
 }

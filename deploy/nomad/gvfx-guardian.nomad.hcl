@@ -376,6 +376,15 @@ job "gvfx-guardian" {
       }
 
       template {
+        destination          = "local/stuck-allocations.mjs"
+        data                 = file("runtime/guardian/stuck-allocations.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
         destination          = "local/system-jobs.mjs"
         data                 = file("runtime/guardian/system-jobs.mjs")
         env                  = false
