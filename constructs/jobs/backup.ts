@@ -27,7 +27,7 @@ import { secretEnvTemplate } from "./templates";
 const STEP_LIMIT = Duration.hours(1);
 /** Of an interval, what is left for the report and the start of the next run. The shortest interval is five minutes. */
 const RUN_MARGIN = Duration.minutes(1);
-export const RESERVE_MIB = String(BACKUP_DISK_RESERVE.bytes / 2 ** 20);
+const RESERVE_MIB = String(BACKUP_DISK_RESERVE.mib);
 /** A file that is deleted when the disk is full. A prune must write a lock and a new index before it frees anything. */
 const BALLAST_MIB = "128";
 /** Between the clocks of the two nodes; both keep time, and a lease depends on it. */
@@ -137,8 +137,8 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
   };
 }
 
-/** The program of runtime/backup and its settings. @param more settings that only one job needs */
-export function programFiles(env: Environment, more: Readonly<Record<string, unknown>> = {}): TemplateSpec[] {
+/** The program of runtime/backup and its settings. */
+function programFiles(env: Environment): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
   const settings = {
@@ -148,7 +148,7 @@ export function programFiles(env: Environment, more: Readonly<Record<string, unk
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
     deletedMarginMs: CLOCK_MARGIN.milliseconds,
     stepMs: STEP_LIMIT.milliseconds,
-    reserveBytes: Number(RESERVE_MIB) * 2 ** 20,
+    reserveBytes: BACKUP_DISK_RESERVE.bytes,
     dataNode: env.dataPlane.node,
     backupNode: nodeWithoutData(env).name,
     clusterSnapshots: {
@@ -164,7 +164,6 @@ export function programFiles(env: Environment, more: Readonly<Record<string, unk
     copies: s3 !== undefined,
     statusVariable: BACKUP_STATUS_VARIABLE,
     alerts: { destination, ...(format ? { format } : {}), ...(deadManUrl === undefined ? {} : { deadManUrl }) },
-    ...more,
   };
   return [
     { data: programText("backup.mjs"), destination: "local/backup.mjs" },
