@@ -161,7 +161,7 @@ export async function startAction(context: ActionContext): Promise<number> {
     throw new Error(
       `the volumes on ${env.dataPlane.node} are of two states, since a restore broke off (${half.join("; ")}); nothing was started. ` +
         `To go back to the data before it: ${gvfx} data restore --undo --confirm ${env.name}; ` +
-        `to go on with it, its own command again: --in-place with that --snapshot and --to`,
+        `to resume it, repeat its command: --in-place with that --snapshot and --to`,
     );
   const jobs = access.jobs();
   const facts = await jobs.facts();

@@ -17,7 +17,7 @@ import type { BaseBackup, Catalog, StreamState } from "./ranges";
 import { resticContainer, secretsOf, UNREADABLE, type Repository } from "./repository";
 import { script } from "./shell";
 
-/** In the backup volume: `<snapshot id>.json`. Each start of restic derives its key anew, which takes half a second. */
+/** In the backup volume: `<snapshot id>.json`. Each start of restic derives its key, which takes half a second. */
 const MANIFEST_CACHE = "manifests";
 /** Each takes a core, and up to 64 MiB for its key, on a node that may be trading. */
 const CONCURRENT_DUMPS = 4;

@@ -37,7 +37,7 @@ interface RestoreFlags extends OpenFlags {
 }
 
 const PASSPHRASE = "GVFX_KIT_PASSPHRASE";
-/** Whoever gets the file can guess offline. */
+/** A stolen kit can be brute-forced offline. */
 const SHORTEST_PASSPHRASE = 12;
 /** What `data restore` and `data backups` read from variables of the same name. */
 const RESTORE_KEYS = [
