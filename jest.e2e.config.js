@@ -2,8 +2,8 @@
 /** @type {import("jest").Config} */
 module.exports = {
   ...require("./jest.programs.config.js"),
-  // Four tests need a lab of their own: npm run test:lifecycle, test:existing, test:data-loss, test:total-loss.
-  testMatch: ["**/*.e2e.test.ts", "!**/{lifecycle,existing-machines,data-loss,total-loss}.e2e.test.ts"],
+  // The excluded tests need a lab of their own, and have an npm script each.
+  testMatch: ["**/*.e2e.test.ts", "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss}.e2e.test.ts"],
   // One lab for all of them: up before the first, down after the last.
   globalSetup: "<rootDir>/__tests__/e2e/lab-setup.ts",
   globalTeardown: "<rootDir>/__tests__/e2e/lab-teardown.ts",

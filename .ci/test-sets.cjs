@@ -37,6 +37,7 @@ module.exports = {
     recovery: labSet("recovery"),
     data: labSet("backfill", "backup", "move", "pairs"),
     "data-loss": { script: "test:data-loss" },
+    "app-nodes-lost": { script: "test:app-nodes-lost" },
     "total-loss": { script: "test:total-loss" },
     cutover: labSet("procedure"),
     rollout: labSet("rollout", "upgrade"),

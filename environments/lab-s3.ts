@@ -1,4 +1,4 @@
-/** The lab with an off-site copy of its backups. `npm run test:total-loss` starts the S3 server, which outlives the lab. */
+/** The lab with an off-site copy of its backups. The end-to-end tests start the S3 server, which outlives the lab. */
 import { labWithoutTailnet as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
@@ -20,4 +20,10 @@ export const labWithS3: EnvironmentInput = {
 export const labRebuilt: EnvironmentInput = {
   ...labWithS3,
   dataPlane: { ...labWithS3.dataPlane, initializeEmptyVolumes: false },
+};
+
+/** The same with both app nodes lost: Nomad answers on the witness. */
+export const labWitnessLeft: EnvironmentInput = {
+  ...labRebuilt,
+  nomad: { ...labRebuilt.nomad, address: "https://127.0.0.1:14647" },
 };

@@ -6,7 +6,7 @@ import { ProblemError } from "../contracts/problem";
 import { isPath, readEnvironmentFile, seenFrom } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
 import { labExistingMachines } from "./lab-existing";
-import { labRebuilt, labWithS3 } from "./lab-s3";
+import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment } from "./parse";
 import { IN_CHECKOUT, mustBeRoot, SOURCES } from "./place";
@@ -36,6 +36,7 @@ const VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-with-egress": labWithEgress,
   "lab-with-s3": labWithS3,
   "lab-rebuilt": labRebuilt,
+  "lab-witness-left": labWitnessLeft,
   "lab-existing-machines": labExistingMachines,
 };
 

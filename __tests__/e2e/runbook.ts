@@ -9,7 +9,7 @@ import { quoted } from "../../contracts/shell";
 import { loadEnvironment } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
-import type { Runbook } from "../../scripts/build/runbooks/runbook";
+import type { Runbook, RunbookStep } from "../../scripts/build/runbooks/runbook";
 import { sshTo } from "../../scripts/build/runbooks/shell";
 import { labAccess, stackOutputs } from "../../scripts/systems/lab/credentials";
 import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
@@ -92,6 +92,14 @@ export class Operator {
     const commands = commandsIn(instruction);
     if (commands.length === 0) throw new Error(`there is no command in: ${instruction}`);
     return this.runAll(commands, options);
+  }
+
+  /** Runs every command of a step's actions, in order. */
+  async act({ actions = [] }: RunbookStep, options?: RunOptions): Promise<void> {
+    for (const action of actions)
+      for (const command of commandsIn(action))
+        if (command.startsWith("eval")) await this.source(command);
+        else await this.run(command, { ...options, accept: action.includes("Its plan fails") ? [1, 2] : [0] });
   }
 
   async runAll(commands: readonly string[], options?: RunOptions): Promise<string> {

@@ -2,13 +2,11 @@
  * A lost laptop, a lost secret store, and then the loss of everything but an S3 bucket and the kit: `npm run test:total-loss`.
  * Each laptop is a fresh clone of HEAD, and the commands are the runbooks'. With GVFX_E2E_KEEP and GVFX_E2E_REUSE, `-t` repeats a step.
  */
-import { existsSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
-import { LAB_S3 } from "../../environments/lab-s3";
 import { laptopLost } from "../../scripts/build/runbooks/laptop-lost";
-import type { RunbookStep } from "../../scripts/build/runbooks/runbook";
 import { secretStoreLost } from "../../scripts/build/runbooks/secret-store-lost";
 import { totalLoss } from "../../scripts/build/runbooks/total-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
@@ -18,40 +16,30 @@ import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { connect } from "../../scripts/systems/connect";
 import { Engine } from "../../scripts/systems/docker";
-import { request } from "../../scripts/systems/http";
 import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream, backup, type Fingerprint } from "./backups";
+import { readFile, storeFile } from "./convex-writer";
+import { askConsul, environment, gvfxLab, gvfxLease, lab, LAB, labMissing, namespace, runsSince } from "./lab-fixture";
 import {
-  askConsul,
-  CONVEX,
-  environment,
-  eventually,
-  gvfxData,
-  gvfxLab,
-  gvfxLease,
-  lab,
-  LAB,
-  labMissing,
-  namespace,
-  query,
-  runsSince,
-} from "./lab-fixture";
+  attachS3,
+  detachS3,
+  expectRestored,
+  readFingerprint,
+  REBUILT,
+  removeS3,
+  startLabWithS3,
+  stopWorker,
+} from "./off-site";
 import { commandsIn, GVFX, Operator } from "./runbook";
 import { prepareMachines } from "./runbook-replace";
 import { log, secondsSince, step } from "./sequence";
 
 const CHECKOUT = process.cwd();
 const FOLDER = join(tmpdir(), "gvfx-total-loss");
-const REPORTS = ".gvfx/lab/data/restore";
-const REBUILT = "lab-rebuilt";
-/** Not named like the lab's containers, so `lab down` leaves it. */
-const S3 = "gvfx-offsite-s3";
-const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
 const PASSPHRASE = "correct horse battery staple";
-const CONTENT = "a model that only the backup has";
 const KEYS = kvPaths(namespace);
 const engine = new Engine();
 
@@ -64,7 +52,7 @@ const withKit = (kit: string, next = "") => ({
 /** What the platform held before its loss. */
 interface Before {
   readonly fingerprint: Fingerprint;
-  readonly storageId: string;
+  readonly file: { readonly storageId: string; readonly content: string };
   readonly secrets: unknown;
 }
 const readBefore = (): Before => JSON.parse(readFileSync(join(FOLDER, "before.json"), "utf8")) as Before;
@@ -79,26 +67,8 @@ async function useClone(name: string): Promise<void> {
   process.chdir(clone);
 }
 
-/** Runs every command of a step's actions, in order. */
-async function act(operator: Operator, { actions = [] }: RunbookStep, kits = withKit("")): Promise<void> {
-  for (const action of actions)
-    for (const command of commandsIn(action))
-      if (command.startsWith("eval")) await operator.source(command);
-      else await operator.run(command, { ...kits, accept: action.includes("Its plan fails") ? [1, 2] : [0] });
-}
-
 const readKey = async (key: string): Promise<string> => (await askConsul(`/v1/kv/${key}?raw`)).text;
 const storedSecrets = async () => (await readSecrets(environment, connect(environment).secrets("read"))).secrets;
-
-async function readFingerprint(): Promise<Fingerprint> {
-  const { convex, tables } = JSON.parse((await gvfxData(["fingerprint", "--json"])).output) as Fingerprint;
-  return { convex, tables };
-}
-
-/** Convex rewrites the one row of its lease whenever it starts. */
-function withoutLease({ convex, tables }: Fingerprint): Fingerprint {
-  return { convex, tables: tables.filter((table) => !(table as { name: string }).name.endsWith(".public.lease")) };
-}
 
 async function kitState(operator: Operator): Promise<string> {
   const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "status", "--json"], {
@@ -108,31 +78,11 @@ async function kitState(operator: Operator): Promise<string> {
   return (JSON.parse(output) as { kit: { state: string } }).kit.state;
 }
 
-async function storeFile(): Promise<string> {
-  const { text } = await request(`${CONVEX}/api/action`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({
-      path: "storage:storeTextFile",
-      args: { content: CONTENT, contentType: "text/plain" },
-      format: "json",
-    }),
-  });
-  return (JSON.parse(text) as { value: { storageId: string } }).value.storageId;
-}
-
-async function readFile(storageId: string): Promise<string> {
-  const url = await query<string>("storage:getFileUrl", { storageId });
-  return (await request(`${CONVEX}${new URL(url).pathname}`)).text;
-}
-
-const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);
-
 describeUnless(labMissing(), "total loss", () => {
   afterAll(async () => {
     process.chdir(CHECKOUT);
     if (process.env.GVFX_E2E_KEEP) return;
-    await engine.call(["rm", "--force", "--volumes", S3]);
+    await removeS3();
     rmSync(FOLDER, { recursive: true, force: true });
   });
 
@@ -140,26 +90,7 @@ describeUnless(labMissing(), "total loss", () => {
     if (!process.env.GVFX_E2E_REUSE) rmSync(FOLDER, { recursive: true, force: true });
     mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
     await useClone("first");
-    await gvfxLab("up");
-    await engine.call(["rm", "--force", "--volumes", S3]);
-    await engine.text([
-      ...["run", "--detach", "--name", S3, "--network", lab.network.name, "--ip", LAB_S3.address],
-      ...[
-        "--env",
-        `MINIO_ROOT_USER=${S3_KEYS.BACKUP_S3_KEY_ID}`,
-        "--env",
-        `MINIO_ROOT_PASSWORD=${S3_KEYS.BACKUP_S3_SECRET_KEY}`,
-      ],
-      ...["--env", "MINIO_UPDATE=off", lab.sources.minio, "server", "/data", "--address", `:${LAB_S3.port}`],
-    ]);
-    const operator = new Operator(LAB);
-    for (const [field, value] of Object.entries(S3_KEYS))
-      await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);
-    await operator.run(`${GVFX} secrets init </dev/null`);
-    // As after a cutover.
-    await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
-    await awaitStream();
-    await backup();
+    await startLabWithS3();
   });
 
   step("status asks for a kit until there is one", 3, async () => {
@@ -175,7 +106,7 @@ describeUnless(labMissing(), "total loss", () => {
     await useClone("second");
     const operator = new Operator(LAB);
     const [restore, compare] = laptopLost(operator.env, GVFX).steps;
-    await act(operator, restore, withKit("first"));
+    await operator.act(restore, withKit("first"));
     expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
     // Stands for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
     for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
@@ -193,14 +124,14 @@ describeUnless(labMissing(), "total loss", () => {
     const { intro, steps } = secretStoreLost(operator.env, GVFX);
     const [find, restore, check] = steps;
     await prepareMachines(operator, ["openbao"]);
-    await act(operator, find);
+    await operator.act(find);
     expect(await operator.runAll(find.look, { accept: [1] })).toContain("BACKUP_KEY");
     await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
     await operator.run(`${commandsIn(intro.join("\n"))[0]}; ${GVFX} data backups --from s3`, withKit("first"));
-    await act(operator, restore, withKit("first"));
+    await operator.act(restore, withKit("first"));
     await operator.runAll(restore.look);
     expect(await storedSecrets()).toEqual(secrets);
-    await act(operator, check, withKit("first", "second"));
+    await operator.act(check, withKit("first", "second"));
     await operator.awaitChecks(check.look, 180);
     await backup();
   });
@@ -209,17 +140,16 @@ describeUnless(labMissing(), "total loss", () => {
     await useClone("second");
     // The kit must say that Nomad trades: the rebuilt platform may still not start to.
     expect(await readKey(KEYS.workerOwner)).toBe("nomad");
-    await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
-    await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
-    const storageId = await storeFile();
+    await stopWorker();
+    const file = await storeFile(1_000);
     await awaitStream();
-    const before: Before = { storageId, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
+    const before: Before = { file, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
     await awaitStream();
     await backup();
     expect(await readFingerprint()).toEqual(before.fingerprint);
     expect(before.fingerprint.convex).toContainEqual(expect.objectContaining({ name: "ingestion_runs" }));
     writeFileSync(join(FOLDER, "before.json"), JSON.stringify(before), { mode: 0o600 });
-    await engine.text(["network", "disconnect", lab.network.name, S3]);
+    await detachS3();
     await gvfxLab("down");
     process.chdir(CHECKOUT);
     rmSync(join(FOLDER, "second"), { recursive: true });
@@ -243,7 +173,7 @@ describeUnless(labMissing(), "total loss", () => {
     step("a fresh clone has the kit's files, and blank machines", 10, async () => {
       await useClone("third");
       const operator = new Operator(REBUILT);
-      await act(operator, files, kits);
+      await operator.act(files, kits);
       // Stands for the operator who prepares machines, Consul, Vault and a registry.
       const registry = new LabRegistry(operator.env, lab, appSources(lab, undefined));
       const lock = registry.lock();
@@ -258,13 +188,13 @@ describeUnless(labMissing(), "total loss", () => {
       await useClone("third");
       began = Date.now();
       const operator = new Operator(REBUILT);
-      await act(operator, cluster, kits);
+      await operator.act(cluster, kits);
       await operator.runAll(cluster.look);
     });
 
     step("it has the secrets, and refuses to start without the data", 5, async () => {
       const operator = await openShell();
-      await act(operator, secrets, kits);
+      await operator.act(secrets, kits);
       await operator.runAll(secrets.look);
       expect(await storedSecrets()).toEqual(readBefore().secrets);
       expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
@@ -273,17 +203,15 @@ describeUnless(labMissing(), "total loss", () => {
 
     step("the data is restored from S3", 12, async () => {
       const operator = await openShell();
-      await act(operator, data, kits);
+      await operator.act(data, kits);
       await operator.runAll(data.look);
     });
 
     step("every table and the file are as before", 3, async () => {
       await useClone("third");
-      const { fingerprint, storageId } = readBefore();
-      const report = readdirSync(REPORTS).find((name) => name.endsWith("-in-place.json"))!;
-      expect(JSON.parse(readFileSync(join(REPORTS, report), "utf8"))).toMatchObject(fingerprint);
-      expect(withoutLease(await readFingerprint())).toEqual(withoutLease(fingerprint));
-      expect(await readFile(storageId)).toBe(CONTENT);
+      const { fingerprint, file } = readBefore();
+      await expectRestored(fingerprint);
+      expect(await readFile(file.storageId)).toBe(file.content);
     });
 
     step("the app runs, and nothing trades until the operator says so", 12, async () => {
@@ -291,7 +219,7 @@ describeUnless(labMissing(), "total loss", () => {
       // A new lab's legacy host starts its worker, which had been stopped before the loss.
       await connectToLegacyHost(connect(operator.env)).stop("worker");
       const since = new Date();
-      await act(operator, app, kits);
+      await operator.act(app, kits);
       await operator.runAll(app.look);
       log(`  from blank machines to a serving API: ${secondsSince(began)} s`);
       expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
@@ -300,7 +228,7 @@ describeUnless(labMissing(), "total loss", () => {
 
     step("trading and off-site backups resume", 10, async () => {
       const operator = await openShell();
-      await act(operator, resume, kits);
+      await operator.act(resume, kits);
       await awaitStream();
       await backup();
       await operator.awaitChecks(resume.look, 240);

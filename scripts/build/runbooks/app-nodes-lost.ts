@@ -33,7 +33,8 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
       {
         title: "replace both machines",
         actions: [
-          "Make sure that `dataPlane.initializeEmptyVolumes` is not set. Postgres and MinIO then refuse the empty disks until the restore.",
+          "Postgres and MinIO refuse the empty disks until the restore, unless data-plane was last deployed with `dataPlane.initializeEmptyVolumes`. " +
+            `If it was, unset that, and stop ${JOBS.postgres} and ${JOBS.objectstore} in Nomad now.`,
           "[Remove both nodes, and prepare their replacements](node-loss.md#4-the-node-returns-or-is-replaced). Take the files that it names from the witness.",
           `Install both in one deploy: ${code(`${gvfx} deploy foundation`)}.`,
           `Accept a new local repository. On ${name} as root: ${code(`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,

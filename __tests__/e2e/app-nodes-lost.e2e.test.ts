@@ -1,0 +1,117 @@
+/** Loses the backup node and then the data node, with their disks, and recovers from S3: `npm run test:app-nodes-lost`. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nodeWithoutData } from "../../environments/schema";
+import { appNodesLost } from "../../scripts/build/runbooks/app-nodes-lost";
+import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
+import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
+import { describeUnless } from "../systems/terraform/terraform";
+import { awaitStream, backup, type Fingerprint } from "./backups";
+import { readFile, storeFile } from "./convex-writer";
+import { environment, eventually, gvfxLab, gvfxLease, labMissing, nomadJson, runsSince } from "./lab-fixture";
+import { expectRestored, readFingerprint, REBUILT, removeS3, startLabWithS3, stopWorker } from "./off-site";
+import { commandsIn, GVFX, Operator } from "./runbook";
+import { prepareMachines } from "./runbook-replace";
+import { step } from "./sequence";
+
+/** The lab's environment with `nomad.address` at the witness, as the runbook asks. */
+const WITNESS_LEFT = "lab-witness-left";
+const dataNode = environment.dataPlane.node;
+const backupNode = nodeWithoutData(environment).name;
+
+describeUnless(labMissing(), "both app nodes are lost", () => {
+  const [voter, replace, data, app, resume] = appNodesLost(environment, GVFX).steps;
+  let fingerprint: Fingerprint;
+  let file: Awaited<ReturnType<typeof storeFile>>;
+
+  /** In the shell that the runbook's first step sets up. */
+  async function openShell(): Promise<Operator> {
+    const operator = new Operator(WITNESS_LEFT);
+    await operator.source(voter.actions!.flatMap(commandsIn).find((command) => command.startsWith("eval"))!);
+    return operator;
+  }
+
+  afterAll(async () => {
+    if (!process.env.GVFX_E2E_KEEP) await removeS3();
+  });
+
+  step("a lab backs up to an S3 server outside it", 20, async () => {
+    await startLabWithS3();
+    await new Operator(REBUILT).run(`${GVFX} deploy data-plane --alone`);
+    await awaitStream();
+  });
+
+  step("with one app node left, new writes still reach S3", 10, async () => {
+    await stopWorker();
+    await gvfxLab("break", "kill", backupNode);
+    await eventually(90, async () =>
+      expect(await nomadJson("/v1/nodes")).toContainEqual(
+        expect.objectContaining({ Name: backupNode, Status: expect.stringMatching(/down|disconnected/) }),
+      ),
+    );
+    file = await storeFile(1_000);
+    fingerprint = await readFingerprint();
+    const writtenAt = Date.now();
+    const { node, copied } = await backup();
+    expect(node).toBe(dataNode);
+    expect(Date.parse(copied)).toBeGreaterThan(writtenAt - 1_000);
+  });
+
+  step("the data node is lost too, and the witness becomes the only voter", 5, async () => {
+    await gvfxLab("break", "kill", dataNode);
+    const operator = new Operator(WITNESS_LEFT);
+    const [, , recover] = await operator.open(quorumLoss);
+    const { name, tailnetAddress } = environment.witness;
+    await operator.follow(recover.otherwise[1], { on: name, values: { ADDRESS: tailnetAddress! } });
+    await operator.awaitChecks(recover.look, 90);
+    await operator.act(voter);
+    await operator.runAll(voter.look);
+  });
+
+  step("two blank machines replace them", 12, async () => {
+    const purger = new Operator(WITNESS_LEFT);
+    const [, , , { otherwise }] = await purger.open(nodeLoss);
+    for (const { ID } of JSON.parse(await purger.run("nomad node status -json")) as { ID: string }[])
+      await purger.follow(otherwise[2], { values: { NODE_ID: ID } });
+    const operator = await openShell();
+    await prepareMachines(operator, [dataNode, backupNode]);
+    const [, , install, accept] = replace.actions!;
+    await operator.follow(install);
+    await operator.follow(accept, { on: backupNode });
+    await operator.runAll(replace.look);
+  });
+
+  step("S3 restores every table, and the file that was stored with one node left", 12, async () => {
+    const operator = await openShell();
+    await operator.act(data);
+    await operator.runAll(data.look);
+    await expectRestored(fingerprint);
+    expect(await readFile(file.storageId)).toBe(file.content);
+  });
+
+  step("the app runs, and nothing trades until the operator says so", 12, async () => {
+    const operator = await openShell();
+    const since = new Date();
+    await operator.act(app);
+    await operator.runAll(app.look);
+    expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
+    expect(await runsSince(since)).toEqual([]);
+  });
+
+  step("trading, the stream and off-site backups resume", 10, async () => {
+    const operator = await openShell();
+    const folder = mkdtempSync(join(tmpdir(), "gvfx-kit-"));
+    try {
+      await operator.act(resume, { values: { NEW_FILE: join(folder, "kit.age") }, passphrase: "a long passphrase" });
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+    await awaitStream();
+    const resumedAt = Date.now();
+    const { node, copied } = await backup();
+    expect(node).toBe(backupNode);
+    expect(Date.parse(copied)).toBeGreaterThan(resumedAt - 10_000);
+    await operator.awaitChecks(resume.look, 240);
+  });
+});

@@ -1,0 +1,64 @@
+/** A lab that copies its backups to an S3 server outside it, and the comparison of what is restored from there. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { kvPaths } from "../../contracts/kv";
+import { LAB_S3 } from "../../environments/lab-s3";
+import { Engine } from "../../scripts/systems/docker";
+import { awaitStream, backup, type Fingerprint } from "./backups";
+import { askConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
+import { GVFX, Operator } from "./runbook";
+
+/** The lab after its first boot: an empty volume is refused. */
+export const REBUILT = "lab-rebuilt";
+/** Not named like the lab's containers, so `lab down` leaves it. */
+const S3 = "gvfx-offsite-s3";
+const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
+const REPORTS = ".gvfx/lab/data/restore";
+const KEYS = kvPaths(namespace);
+const engine = new Engine();
+
+export const removeS3 = () => engine.call(["rm", "--force", "--volumes", S3]);
+export const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);
+export const detachS3 = () => engine.text(["network", "disconnect", lab.network.name, S3]);
+
+export async function startLabWithS3(): Promise<void> {
+  await gvfxLab("up");
+  await removeS3();
+  await engine.text([
+    ...["run", "--detach", "--name", S3, "--network", lab.network.name, "--ip", LAB_S3.address],
+    ...["--env", `MINIO_ROOT_USER=${S3_KEYS.BACKUP_S3_KEY_ID}`],
+    ...["--env", `MINIO_ROOT_PASSWORD=${S3_KEYS.BACKUP_S3_SECRET_KEY}`],
+    ...["--env", "MINIO_UPDATE=off", lab.sources.minio, "server", "/data", "--address", `:${LAB_S3.port}`],
+  ]);
+  const operator = new Operator(LAB);
+  for (const [field, value] of Object.entries(S3_KEYS))
+    await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);
+  await operator.run(`${GVFX} secrets init </dev/null`);
+  // As after a cutover.
+  await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+  await awaitStream();
+  await backup();
+}
+
+/** The data then stays as it is, so that it can be compared. */
+export async function stopWorker(): Promise<void> {
+  await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
+  await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
+}
+
+export async function readFingerprint(): Promise<Fingerprint> {
+  const { convex, tables } = JSON.parse((await gvfxData(["fingerprint", "--json"])).output) as Fingerprint;
+  return { convex, tables };
+}
+
+/** Compares the report of the restore in place, and the running database. */
+export async function expectRestored(fingerprint: Fingerprint): Promise<void> {
+  const report = readdirSync(REPORTS).find((name) => name.endsWith("-in-place.json"))!;
+  expect(JSON.parse(readFileSync(join(REPORTS, report), "utf8"))).toMatchObject(fingerprint);
+  expect(withoutLease(await readFingerprint())).toEqual(withoutLease(fingerprint));
+}
+
+/** Convex rewrites the one row of its lease whenever it starts. */
+function withoutLease({ convex, tables }: Fingerprint): Fingerprint {
+  return { convex, tables: tables.filter((table) => !(table as { name: string }).name.endsWith(".public.lease")) };
+}
