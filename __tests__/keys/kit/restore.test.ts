@@ -123,6 +123,12 @@ describe("bad input", () => {
     },
   );
 
+  test.each(["  \n", "\n    ", "\r", "\n\n"])("an armored kit whose lines end with %j opens", async (ending) => {
+    const armored = (await import("age-encryption")).armor.encode(readFileSync("../kit.age"));
+    put("../kit.age", armored.replaceAll("\n", ending));
+    expect((await restore()).status).toBe(0);
+  });
+
   async function archive(manifest: object): Promise<Buffer> {
     const zip = new ZipFile();
     const whole = { version: 1, environment: "production", createdAt: KIT.createdAt, files: [], ...manifest };

@@ -62,7 +62,7 @@ export async function decrypt(
   };
   const text = decoded(content).trim();
   const sealed = text.startsWith(ARMOR)
-    ? await (async () => Buffer.from(age.armor.decode(text)))().catch(damaged)
+    ? await (async () => Buffer.from(age.armor.decode(trimLines(text))))().catch(damaged)
     : content;
   const head = sealed.toString("latin1", 0, 64);
   if (!head.startsWith(MAGIC))
@@ -88,6 +88,9 @@ export async function decrypt(
     );
   }
 }
+
+/** An editor or a password manager may indent or pad the lines of armored text. */
+const trimLines = (text: string): string => text.split(/\s*[\r\n]\s*/).join("\n");
 
 function addIdentity(decrypter: { addIdentity(identity: string): void }, identity: string): void {
   try {
