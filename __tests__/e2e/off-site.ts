@@ -51,9 +51,11 @@ export async function readFingerprint(): Promise<Fingerprint> {
   return { convex, tables };
 }
 
-/** Compares the report of the restore in place, and the running database. */
+/** Compares the report of the newest restore in place, and the running database. */
 export async function expectRestored(fingerprint: Fingerprint): Promise<void> {
-  const report = readdirSync(REPORTS).find((name) => name.endsWith("-in-place.json"))!;
+  const report = readdirSync(REPORTS)
+    .sort()
+    .findLast((name) => name.endsWith("-in-place.json"))!;
   expect(JSON.parse(readFileSync(join(REPORTS, report), "utf8"))).toMatchObject(fingerprint);
   expect(withoutLease(await readFingerprint())).toEqual(withoutLease(fingerprint));
 }
