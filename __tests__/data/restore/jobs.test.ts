@@ -131,6 +131,19 @@ test("runs of the backup that are under way are stopped, and those that have end
   );
 });
 
+test("a stopped backup is waited for while it copies, and not for its report", async () => {
+  listed = [{ ID: "gvfx-backup/periodic-2", Status: "running" }];
+  const task = (State: string) => ({ State, Failed: false, Restarts: 0, Events: [] });
+  const run = (database: string) => {
+    const TaskStates = { restic: task("dead"), database: task(database), report: task("pending") };
+    return [[allocation("b1", "running", { DesiredStatus: "stop", TaskStates })]];
+  };
+  allocations = run("running");
+  await expect(jobs.stopBackups(Duration.ms(10))).rejects.toThrow(problem("job-still-runs"));
+  allocations = run("dead");
+  expect(await jobs.stopBackups(Duration.ms(10))).toEqual(["gvfx-backup/periodic-2"]);
+});
+
 test("an allocation of a node that is gone does not keep a stop waiting", async () => {
   allocations = [[allocation("a1", "unknown", { DesiredStatus: "stop" })]];
   await jobs.stop("gvfx-worker", Duration.ms(10));

@@ -78,7 +78,7 @@ export interface DataJobs {
   stop(id: string, within: Duration, lostNode?: string): Promise<void>;
   /** Starts a job that was stopped, as it is registered, and waits until it is healthy. @throws Error when it is not */
   start(id: string, within: Duration): Promise<void>;
-  /** Stops the runs of the backup that are under way, and waits for their end. @returns their ids */
+  /** Stops the runs of the backup that are under way, and waits until they read no more data. @returns their ids */
   stopBackups(within: Duration): Promise<readonly string[]>;
 }
 
@@ -133,19 +133,15 @@ export class NomadDataJobs implements DataJobs {
       // It fails for an allocation that has just ended. The wait below reports one that has not.
       await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
     }
-    await this.until(
-      id,
-      within,
-      (allocations) => !allocations.some(isLeft),
-      "job-still-runs",
-      (left) =>
-        `${id} was told to stop, and still runs ${within} later (${left}); look: nomad job status -namespace ${this.namespace} ${id}`,
-    );
+    await this.awaitStop(id, within, isLeft);
   }
 
   async stopBackups(within: Duration): Promise<readonly string[]> {
     const running = await this.api.activeRuns(JOBS.backup, "the backup");
-    for (const id of running) await this.stop(id, within);
+    for (const id of running) {
+      await this.operator.deregister(id, false);
+      await this.awaitStop(id, within, (allocation) => !hasEnded(allocation) && !isOnlyReporting(allocation));
+    }
     return running;
   }
 
@@ -168,6 +164,17 @@ export class NomadDataJobs implements DataJobs {
       "job-not-healthy",
       (seen) =>
         `${id} was started, and is not healthy ${within} later (${seen}); look: nomad job status -namespace ${this.namespace} ${id}`,
+    );
+  }
+
+  private awaitStop(id: string, within: Duration, isLeft: (allocation: Allocation) => boolean): Promise<void> {
+    return this.until(
+      id,
+      within,
+      (allocations) => !allocations.some(isLeft),
+      "job-still-runs",
+      (left) =>
+        `${id} was told to stop, and still runs ${within} later (${left}); look: nomad job status -namespace ${this.namespace} ${id}`,
     );
   }
 
@@ -197,6 +204,12 @@ function hasEnded({ ClientStatus, DesiredStatus }: Allocation): boolean {
   return (
     ["complete", "failed", "lost"].includes(ClientStatus) || (ClientStatus === "unknown" && DesiredStatus === "stop")
   );
+}
+
+/** With Vault, a stopped run's last task waits a minute for a workload identity that Nomad no longer issues. It reads no data. */
+function isOnlyReporting({ TaskStates }: Allocation): boolean {
+  const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report");
+  return others.length > 0 && others.every(([, { State }]) => State === "dead");
 }
 
 /** By its deployment where the job has them; otherwise every task runs, or has ended well. */
