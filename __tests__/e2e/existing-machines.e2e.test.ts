@@ -8,6 +8,7 @@ import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
 import { IMAGE_ROLES } from "../../contracts/images";
 import { quoted } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
+import type { RestoreReport } from "../../scripts/data/restore/report";
 import { overlapsOf } from "../../scripts/drill/analysis-intervals";
 import { FOREIGN_KEY, FOREIGN_PATH } from "../../scripts/lab/existing";
 import { labAccess } from "../../scripts/systems/lab/credentials";
@@ -167,6 +168,15 @@ describeUnless(labMissing(), "existing machines", () => {
         )
       ).output;
     expect([await read("operator"), await read("reader")]).toEqual(["200", "403"]);
+  });
+
+  check("without Vault, a restore on the backup node replays the stream up to seconds ago", 8, async () => {
+    await eventually(RECOVER_WITHIN_S, async () =>
+      expect((await onLaptop(`${GVFX} status`)).output).toMatch(/^ +lag +\d+ s$/m),
+    );
+    const report = JSON.parse((await onLaptop(`${GVFX} data restore --rehearse --json`)).output) as RestoreReport;
+    expect(report).toMatchObject({ verdict: "proven", problems: [], replay: { stream: expect.any(String) } });
+    expect(Date.parse(report.startedAt) - Date.parse(report.recoveryPoint!)).toBeLessThan(10_000);
   });
 
   step("data move, from a legacy host on its macOS code path", 12, async () => {
