@@ -41,15 +41,15 @@ export interface HaltEstimate {
 }
 
 const GB = 1e9;
-/** Reference rates in seconds per GB, from `npm run bench:move` on two busy cores, where Convex is a double. */
+/** Reference rates in seconds per GB, from `npm run bench:move` on two cores, where Convex is a double. */
 const EXPORT_SECONDS_PER_GB = 40;
 const REFERENCE: Readonly<Record<DataStep, { exports: number; convex: number; postgres: number }>> = {
-  export: { exports: 1, convex: 15, postgres: 0 },
-  import: { exports: 0, convex: 310, postgres: 0 },
-  validate: { exports: 0, convex: 70, postgres: 0 },
-  compare: { exports: 1, convex: 140, postgres: 0 },
-  timescale: { exports: 0, convex: 0, postgres: 110 },
-  evidence: { exports: 1, convex: 140, postgres: 35 },
+  export: { exports: 1, convex: 25, postgres: 0 },
+  import: { exports: 0, convex: 240, postgres: 0 },
+  validate: { exports: 0, convex: 30, postgres: 0 },
+  compare: { exports: 1, convex: 45, postgres: 0 },
+  timescale: { exports: 0, convex: 0, postgres: 120 },
+  evidence: { exports: 1, convex: 55, postgres: 45 },
 };
 /** Setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
 const PROCESS_SECONDS = 30;
