@@ -5,6 +5,7 @@ import { join } from "node:path";
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
 import { importSnapshot, type ImportOptions } from "../../../scripts/systems/convex/import";
+import { Unreachable } from "../../../scripts/systems/http";
 import { problem } from "../../command/problem";
 import { ConvexFake } from "./convex-fake";
 
@@ -128,6 +129,19 @@ test("interrupted before it was confirmed: the upload is not made again", async 
   fake.asked.length = 0;
   await expect(run()).resolves.toMatchObject({ importId: "import1", written: content.length });
   expect(parts()).toBe(0);
+});
+
+test("a backend that is too busy to respond is waited for, but not for ever", async () => {
+  const timeout = new Unreachable("timeout", "no response within 1m", true);
+  const runWithTimeouts = (count: number) => {
+    const instance = fake.instance({});
+    const poll = jest.spyOn(instance, "importStatus");
+    for (let left = count; left > 0; left--) poll.mockRejectedValueOnce(timeout);
+    const recordFolder = join(folder, "imports");
+    return importSnapshot(instance, snapshot(), { recordFolder, partBytes: PART, pollInterval: Duration.ms(1) });
+  };
+  await expect(runWithTimeouts(9)).resolves.toMatchObject({ how: "imported", written: content.length });
+  await expect(runWithTimeouts(10)).rejects.toBe(timeout);
 });
 
 test("a confirmation whose answer was lost is one", async () => {

@@ -2,6 +2,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../command/progress";
+import { Unreachable } from "../http";
 import type { ConvexCli } from "./cli";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance, ImportStatus } from "./instance";
@@ -11,6 +12,8 @@ import { UploadRecords, uploadSnapshot, type SnapshotFile, type UploadOptions } 
 const POLL_INTERVAL = Duration.ms(500);
 /** The backend updates its progress message with every batch. */
 const LOG_INTERVAL_MS = 5_000;
+/** In a row, of a minute each. A backend that indexes gigabytes can be too busy to respond. */
+const MAX_POLL_TIMEOUTS = 10;
 
 export interface TargetContents {
   /** Tables with documents, by name. */
@@ -141,7 +144,7 @@ async function follow(
   };
   try {
     for (;;) {
-      const status = await instance.importStatus(importId);
+      const status = await pollStatus(instance, importId, say);
       if (!status)
         throw new ImportFailed(
           `Convex of ${side} does not know import ${importId} any more; see which tables it has (gvfx data validate --against ${side} FILE), and import again`,
@@ -168,6 +171,22 @@ async function follow(
     );
     throw error;
   }
+}
+
+/** The import continues on the backend, so giving up on one slow response would only prolong a trading halt. */
+async function pollStatus(
+  instance: ConvexInstance,
+  importId: string,
+  log: ImportOptions["log"],
+): Promise<ImportStatus | undefined> {
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await instance.importStatus(importId);
+    } catch (error) {
+      const isBusy = error instanceof Unreachable && error.reason === "timeout" && error.maybeReceived;
+      if (!isBusy || attempt === MAX_POLL_TIMEOUTS) throw error;
+      log?.(`Convex is busy with the import, and did not respond (${attempt} of ${MAX_POLL_TIMEOUTS} attempts)`);
+    }
 }
 
 /** The backend may have taken a confirmation whose response was lost: the import's state shows that. */
