@@ -35,7 +35,7 @@ export const KILL_AND_VERIFY = Duration.seconds(1);
 /** Nobody trades for longer when a node is lost, Nomad's leader with it or not. */
 export const LONGEST_GAP = Duration.seconds(45);
 
-/** What is promised of the drill's cases, besides that two workers never run at once. The ids are those of the margins in docs/drill.md. */
+/** What is promised of the drill's cases, besides that two workers never run at once. The ids are those of the margins in docs/reference/drill.md. */
 export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
   {
     id: "hand-over",

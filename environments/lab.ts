@@ -1,7 +1,7 @@
 /**
  * The lab: the whole platform in containers on one machine (`npm run lab`).
  * The machines are made by LabStack; from foundation on, everything is what
- * the worked example has, at a smaller size. docs/lab.md says what is a double.
+ * the worked example has, at a smaller size. docs/guides/lab.md says what is a double.
  */
 import { byContainer } from "../contracts/services";
 import { production } from "./example";
@@ -359,7 +359,7 @@ export const labLegacyOnServer1: EnvironmentInput = {
   },
 };
 
-/** The lab after server-1, with the data, is gone for good: what an operator changes then (docs/restore.md). */
+/** The lab after server-1, with the data, is gone for good: what an operator changes then (docs/guides/restore.md). */
 export const labWithoutServer1: EnvironmentInput = {
   ...lab,
   nomad: { ...lab.nomad, address: "https://127.0.0.1:14648" },

@@ -1,4 +1,4 @@
-# What main would do, stack after stack: planned, told, approved, and that very plan applied. docs/review.md.
+# What main would do, stack after stack: planned, told, approved, and that very plan applied. docs/guides/review.md.
 name: deploy
 on:
   push: { branches: [main] }

@@ -1,4 +1,4 @@
-# What a pull request would do, in words, in one comment. docs/review.md: what has to be set up, and whose rights each job has.
+# What a pull request would do, in words, in one comment. docs/guides/review.md: what has to be set up, and whose rights each job has.
 name: diff
 on: pull_request
 permissions: {}

@@ -247,7 +247,7 @@ describe("as data", () => {
     ]);
   });
 
-  test("docs/drill.json is the same without who ran when, and docs/drill.md tells every field", () => {
+  test("docs/drill.json is the same without who ran when, and docs/reference/drill.md tells every field", () => {
     const record = JSON.parse(recordJson(report)) as Record<string, unknown>;
     expect(record).not.toHaveProperty("runs");
     expect(drillMarginsSchema.parse(record).margins["dead-after"]).toEqual({
@@ -255,7 +255,7 @@ describe("as data", () => {
       of: 10_000,
       samples: 6,
     });
-    const told = readFileSync("docs/drill.md", "utf8");
+    const told = readFileSync("docs/reference/drill.md", "utf8");
     for (const field of [
       ...Object.keys(record),
       ...Object.keys(report.runs[0]),
@@ -277,13 +277,13 @@ describe("in docs/", () => {
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);
   });
 
-  test("docs/drill.md takes it in between its markers; without a record it keeps its figures", () => {
-    const page = readFileSync("docs/drill.md", "utf8");
+  test("docs/reference/drill.md takes it in between its markers; without a record it keeps its figures", () => {
+    const page = readFileSync("docs/reference/drill.md", "utf8");
     const made = renderDrillPage(page, drillRecord(report));
     expect(made).toContain("**86.5 s**");
     expect(renderDrillPage(made, undefined)).toBe(made);
     expect(renderDrillPage(page, undefined)).not.toContain("**86.5 s**");
-    expect(() => renderDrillPage("# A page", undefined)).toThrow(/^docs\/drill\.md .*"<!-- .*"/);
+    expect(() => renderDrillPage("# A page", undefined)).toThrow(/^docs\/reference\/drill\.md .*"<!-- .*"/);
     expect(readDrillRecord("docs/no-such-drill.json")).toBeUndefined();
     expect(() => readDrillRecord("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
   });

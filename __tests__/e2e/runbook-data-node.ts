@@ -1,4 +1,4 @@
-/** Loses the data node, and recovers by "The data node is gone" of docs/restore.md. */
+/** Loses the data node, and recovers by "The data node is gone" of docs/guides/restore.md. */
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, 
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
 
-export const RESTORE_PAGE = "docs/restore.md";
+export const RESTORE_PAGE = "docs/guides/restore.md";
 /** The lab's environment with the edits that the page asks for. */
 export const MOVED = "lab-without-server-1";
 const MOVED_CONVEX = "http://127.0.0.1:23310";

@@ -119,7 +119,7 @@ export const leasedWorker: JobRule = {
   rule:
     "The worker runs under the lease program, which is the one of this repository, started directly, below an init, " +
     "with SIGTERM, with the keys of its namespace, with the token of its role, " +
-    "and with times that keep the safety of docs/worker.md",
+    "and with times that keep the safety of docs/design/worker.md",
   defects: [
     "the worker's program without the lease",
     "the lease program below a shell",

@@ -171,9 +171,9 @@ const CHECK = `check() {
     prune_is_due
   elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] || grep -q "already locked\\|no space left" "$errors"; then
     warn check-failed "the repository could not be checked in this run, the next one tries again"
-    [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged, and is not yet found sound again: nothing is taken away; keep the volume as it is, and see docs/backup.md" >>"$steps/check-failed"
+    [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged, and is not yet found sound again: nothing is taken away; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
   else
-    warn check-failed "part $part of 7 of the repository is damaged, and nothing is taken away any more: keep the volume as it is, and see docs/backup.md"
+    warn check-failed "part $part of 7 of the repository is damaged, and nothing is taken away any more: keep the volume as it is, and see docs/guides/backup.md"
     printf '%s\\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"
   fi
 }

@@ -34,7 +34,7 @@ const FREE = `free_mib() { df -Pk "$1" | awk 'NR == 2 { printf "%d", $4 / 1024 }
 room() { # FOLDER: fails when less than the reserve is free
   free=$(free_mib "$1")
   [ "$free" -ge "$RESERVE_MIB" ] && return 0
-  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are kept free for the servers of Nomad and Consul that share it: make room on this node (docs/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
+  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are kept free for the servers of Nomad and Consul that share it: make room on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
   return 1
 }
 `;

@@ -1,7 +1,7 @@
 /**
  * The periodic backup job. A run stores a base backup (Postgres, then every object that a row may name) or a
  * snapshot of the stream that gvfx-backup-stream receives, with snapshots of Nomad, Consul and any Vault.
- * It stores them, encrypted, in a restic repository on its node's volume, and copies them to S3. See docs/backup.md.
+ * It stores them, encrypted, in a restic repository on its node's volume, and copies them to S3. See docs/guides/backup.md.
  */
 import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";

@@ -18,7 +18,7 @@ const AGAIN = Duration.seconds(1);
 const FAILURES_A_MINUTE = 5;
 
 /**
- * Two layers (docs/worker.md, docs/decisions/0003). Nomad sees to it that somewhere
+ * Two layers (docs/design/worker.md, docs/decisions/0003). Nomad sees to it that somewhere
  * there is one, quickly and without limit; the lease sees to it that only one runs.
  */
 export function workerJob(env: Environment, lock: ImageLock): JobSpec {

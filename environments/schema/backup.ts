@@ -8,7 +8,7 @@ const refused = (reason: string) => z.strictObject({ permitted: z.literal(false)
 export const backupSchema = z.strictObject({
   /**
    * Time between two runs that store the continuous backup and copy it to S3. Must divide an hour or a day.
-   * Losing both app nodes may cost this and the length of a run (docs/backup.md).
+   * Losing both app nodes may cost this and the length of a run (docs/guides/backup.md).
    */
   interval: duration("10m"),
   /**

@@ -103,7 +103,7 @@ export const nomadSchema = z.strictObject({
   configDir: nonEmpty("/etc/nomad.d"),
   /**
    * A node counts as lost one to two of these plus `heartbeatGrace` after its last heartbeat.
-   * environments/singleton and docs/worker.md say how these times depend on each other and on the lease's.
+   * environments/singleton and docs/design/worker.md say how these times depend on each other and on the lease's.
    */
   minHeartbeatTtl: duration("5s"),
   /** Added to the heartbeat's TTL before a node counts as lost. */

@@ -3,7 +3,7 @@ import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** A worker below its lease needs its grace, a kill and two requests before it is gone (docs/legacy-lease.md says 27 s of 20). */
+/** A worker below its lease needs its grace, a kill and two requests before it is gone (docs/guides/legacy-lease.md says 27 s of 20). */
 const AFTER_GRACE = Duration.seconds(7);
 
 export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "dataMove" | "lease" | "lab">): Finding[] {

@@ -19,7 +19,7 @@ const IGNORE_HANGUP = 'trap "" HUP';
 const exportFrom = (file: string, key: string): string =>
   `value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
 
-/** Once the app's script starts the worker under the lease (docs/legacy-lease.md), so does every restart. */
+/** Once the app's script starts the worker under the lease (docs/guides/legacy-lease.md), so does every restart. */
 const KEEP_LEASE = `if grep -qs worker-lease.mjs ${DAEMONIZE}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
 
 /**

@@ -38,7 +38,7 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
     exitNodeTag: tag("tag:exit-frankfurt").optional(),
     /** Tag that the OAuth client of the Tailscale provider carries, so it may apply our tags and create keys for them; left out when the provider uses an administrator's API key. */
     oauthClientTag: tag("tag:automation").optional(),
-    /** Tag of the ephemeral nodes that plan pull requests (docs/review.md). They reach Nomad's API, and nothing else. Left out when there are none. */
+    /** Tag of the ephemeral nodes that plan pull requests (docs/guides/review.md). They reach Nomad's API, and nothing else. Left out when there are none. */
     reviewTag: tag("tag:review").optional(),
     /** Tag of the Consul servers. Left out: the policy names them by address. */
     consulTag: tag("tag:consul").optional(),

@@ -1,7 +1,7 @@
 /**
  * Why the worker is one, and why it is never away for long, as inequalities between
  * the environment's values. Synth refuses an environment that breaks one or leaves
- * less than its margin; docs/worker.md is their table.
+ * less than its margin; docs/design/worker.md is their table.
  */
 import { Duration } from "../../contracts/units";
 import type { Finding } from "../schema/cross-checks";

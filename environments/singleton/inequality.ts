@@ -7,7 +7,7 @@ import type { Environment } from "../schema";
 export type SingletonTimes = Pick<Environment, "lease" | "nomad">;
 
 export interface Inequality {
-  /** Name in messages, in docs/worker.md and in the drill's report. */
+  /** Name in messages, in docs/design/worker.md and in the drill's report. */
   readonly id: string;
   /** `safety`: two workers could run. `availability`: the worker could be away without need, or for longer than promised. */
   readonly kind: "safety" | "availability";

@@ -89,7 +89,7 @@ function get(source, redirects = MAX_REDIRECTS) {
         if (url.startsWith("https:") && next.protocol !== "https:") return reject(new Error(`it redirects to ${next.origin}, where the token would be sent without TLS. Fix: set an https api_addr on Vault's servers`));
         return resolve(get({ ...source, url: next.href }, redirects - 1));
       }
-      reject(new Error(`it answered ${answer.statusCode}${answer.statusCode === 403 ? ": its token may not take one; see docs/backup.md, \"Snapshots of the clusters\"" : ""}`));
+      reject(new Error(`it answered ${answer.statusCode}${answer.statusCode === 403 ? ": its token may not take one; see docs/guides/backup.md, \"Snapshots of the clusters\"" : ""}`));
     });
     sent.once("timeout", () => sent.destroy(new Error(`${title} was silent for ${SILENCE_MS / 1000} s`)));
     sent.once("error", reject);

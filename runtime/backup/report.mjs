@@ -89,7 +89,7 @@ function otherRepository(run, expected, repository) {
   if (expected === UNRECORDED && run.read("new-repository") === undefined) return undefined;
   return `the repository on the volume gvfx-backup is not the one of the runs before ` +
     `(it is ${repository.slice(0, 8) || "unknown"}, it was ${expected.slice(0, 8)}): ` +
-    `the disk is not mounted, or was replaced. Mount it. If it was replaced, accept the new one: touch accept-repository in the volume's folder (docs/backup.md)`;
+    `the disk is not mounted, or was replaced. Mount it. If it was replaced, accept the new one: touch accept-repository in the volume's folder (docs/guides/backup.md)`;
 }
 
 /** @param {Run} run */

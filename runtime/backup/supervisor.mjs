@@ -87,7 +87,7 @@ export class Supervisor {
   async alertBreak() {
     const status = this.status();
     if (status.brokenAt === undefined || status.brokenAt === this.#readAlerted().brokenAt) return;
-    await this.#alert("critical", `the WAL chain broke at ${status.brokenAt}: ${status.broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/backup.md`, status);
+    await this.#alert("critical", `the WAL chain broke at ${status.brokenAt}: ${status.broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/guides/backup.md`, status);
     await this.#recordAlerted({ brokenAt: status.brokenAt });
   }
 
@@ -106,7 +106,7 @@ export class Supervisor {
     if (await this.#dataPlaneDown()) this.#excusedUntil = now;
     if (now - this.#excusedUntil <= maxLagMs) return;
     const age = status.until === undefined ? "continuous backup has no recovery point" : `the newest recovery point is ${Math.round((now - mark) / 1000)} s old`;
-    await this.#alert("critical", `${age}: if the data node is lost, so is everything written since. ${status.problem ?? "See docs/backup.md"}`, status);
+    await this.#alert("critical", `${age}: if the data node is lost, so is everything written since. ${status.problem ?? "See docs/guides/backup.md"}`, status);
     await this.#recordAlerted({ late: true });
   }
 

@@ -1,4 +1,4 @@
-/** What the operator's running and unfinished commands allow the guardian to do (docs/claims.md). */
+/** What the operator's running and unfinished commands allow the guardian to do (docs/reference/claims.md). */
 import { parsed } from "./http.mjs";
 
 /** A running command renews its claim every four seconds. */

@@ -66,7 +66,7 @@ export function pidNamespace(pid) {
 
 /** Why /proc cannot be relied on here; undefined when it can. @returns {string | undefined} */
 export function procProblem() {
-  if (process.platform !== "linux") return `this is ${process.platform}, and only Linux has PID namespaces. Fix: set containment to "process-group" (docs/legacy-lease.md)`;
+  if (process.platform !== "linux") return `this is ${process.platform}, and only Linux has PID namespaces. Fix: set containment to "process-group" (docs/guides/legacy-lease.md)`;
   let self;
   try {
     self = readlinkSync("/proc/self");

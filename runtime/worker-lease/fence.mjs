@@ -52,7 +52,7 @@ export class Fence {
     } catch {
       // Below.
     }
-    return "/proc/uptime cannot be read, so no deadline could be told to the kernel. Mount /proc. macOS has no such timer: there, set fence to \"none\" (docs/legacy-lease.md)";
+    return "/proc/uptime cannot be read, so no deadline could be told to the kernel. Mount /proc. macOS has no such timer: there, set fence to \"none\" (docs/guides/legacy-lease.md)";
   }
 
   /** The worker's environment, with which Bun loads the fence before it. @param {Readonly<Record<string, string>>} environment @returns {Record<string, string>} */

@@ -1,4 +1,4 @@
-/** The table of cases for docs/drill.md. */
+/** The table of cases for docs/reference/drill.md. */
 import { groupBy } from "../command/collections";
 import type { Expected } from "./case";
 import { CASES } from "./cases";

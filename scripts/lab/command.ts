@@ -54,7 +54,7 @@ export function labCommand(io: LabDependencies = {}): Command {
         const appSource = appSourceOf(variables);
         if (lab.existing) {
           await labUp(env, lab, { terminal, write });
-          return write("\nThe machines are up, without the platform. Next: docs/lab.md#existing-machines");
+          return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
         }
         write(
           `The lab "${env.name}" on this machine. What is real, and what is a double:\n${partsTable(lab, appSource)}\n`,
@@ -90,7 +90,7 @@ export function labCommand(io: LabDependencies = {}): Command {
   return command;
 }
 
-/** Steps and seconds as a Markdown table, for docs/lab.md. */
+/** Steps and seconds as a Markdown table, for docs/guides/lab.md. */
 export function timingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",

@@ -82,7 +82,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
         "Safe to interrupt and to repeat.\n" +
         "Refused while a data move or a cutover has not ended on any machine: those commands give the worker themselves. " +
         "To see a cutover, this command needs NOMAD_TOKEN and NOMAD_CACERT.\n" +
-        "A legacy worker that does not wait under the lease is stopped and started by hand: docs/legacy-lease.md.\n" +
+        "A legacy worker that does not wait under the lease is stopped and started by hand: docs/guides/legacy-lease.md.\n" +
         "Exit status: 0 when the new side has the lease, 1 when not or when it was refused, " +
         "2 when it could not be asked, 130 when interrupted.",
     )

@@ -23,7 +23,7 @@ export const LOOK_EVERY = Duration.ms(250);
 const BY_HAND =
   "Nomad's worker ends under the lease. " +
   "A legacy worker that waits under the lease starts then by itself. " +
-  "Start any other by hand, once the lease is given back (docs/legacy-lease.md)";
+  "Start any other by hand, once the lease is given back (docs/guides/legacy-lease.md)";
 
 export interface GiveOptions {
   readonly commands: Commands;

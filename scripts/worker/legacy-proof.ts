@@ -20,9 +20,9 @@ export function textUnproven({ runs }: LeaseStatus, commands: Commands): string 
   return [
     `Nothing was changed: the legacy worker does not hold the lease, so nothing shows whether one runs. Found: ${runs}.`,
     "A legacy worker that was started without the lease would go on, and Nomad's would start beside it at once: both would trade.",
-    "  either   stop the legacy worker as docs/legacy-lease.md does in step 6, by its pid file, and see that none is left",
+    "  either   stop the legacy worker as docs/guides/legacy-lease.md does in step 6, by its pid file, and see that none is left",
     `           (nothing is printed, or the lease's own program alone): ${commands.seeLegacy}`,
     `           then say so: ${commands.give("nomad", { legacyWorkerStopped: true })}`,
-    `  or       run it under the lease, which then ends it before Nomad's starts: docs/legacy-lease.md; and repeat: ${commands.give("nomad")}`,
+    `  or       run it under the lease, which then ends it before Nomad's starts: docs/guides/legacy-lease.md; and repeat: ${commands.give("nomad")}`,
   ].join("\n");
 }

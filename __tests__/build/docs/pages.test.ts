@@ -24,9 +24,9 @@ test("generated pages are what the code makes, and one that is not is named", as
   expectTranscript("docs", ["--check"], { written: "", complained: complaints.join("\n"), status });
 });
 
-test("each address that docs/foundation.md names is in the synthesized stack", () => {
+test("each address that docs/reference/foundation.md names is in the synthesized stack", () => {
   const all = new Set(addressesOf(foundation));
-  const named = [...read("docs/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
+  const named = [...read("docs/reference/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
     ([, address]) => address,
   );
   expect(named.length).toBeGreaterThan(50);

@@ -200,7 +200,7 @@ describe("snapshots of the clusters", () => {
     [
       "one that is refused",
       () => (services.snapshot.status = 403),
-      /Consul gave no snapshot: it answered 403: its token may not take one; see docs\/backup\.md/,
+      /Consul gave no snapshot: it answered 403: its token may not take one; see docs\/guides\/backup\.md/,
     ],
     [
       "planted: one that is cut off",

@@ -1,4 +1,4 @@
-/** The pipelines as GitHub would read them: what each job may do, and with which credentials, as docs/review.md promises it. */
+/** The pipelines as GitHub would read them: what each job may do, and with which credentials, as docs/guides/review.md promises it. */
 import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -134,10 +134,10 @@ describe("daemonize-backend.sh", () => {
   });
 });
 
-describe("docs/legacy-lease.md", () => {
+describe("docs/guides/legacy-lease.md", () => {
   it("says how to make daemonize-backend.sh start the worker below its lease, with pid file, status and stop as before", async () => {
     const command =
-      /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/legacy-lease.md"), "utf8"))?.[0] ?? "";
+      /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/guides/legacy-lease.md"), "utf8"))?.[0] ?? "";
     expect(spawnSync("bash", ["-c", command], { cwd: checkout, encoding: "utf8" })).toMatchObject({
       status: 0,
       stderr: "",

@@ -278,7 +278,7 @@ export class Machines {
     await held.release();
   }
 
-  /** What an operator does by hand where the owner's worker is legacy's and does not run: docs/legacy-lease.md. */
+  /** What an operator does by hand where the owner's worker is legacy's and does not run: docs/guides/legacy-lease.md. */
   startByHand(): void {
     if (this.workers.length === 0 && this.legacy.state.owners.worker === "legacy")
       this.legacy.state.running.worker = true;

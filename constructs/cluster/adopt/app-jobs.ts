@@ -11,4 +11,4 @@ export const APP_JOBS_RISK = "The platform's worker would trade beside theirs";
 
 export const APP_JOBS_FIX =
   "Stop each of them (nomad job stop -namespace=NAMESPACE JOB), or deploy to other machines. " +
-  "The platform does not migrate from these jobs or their data; see docs/adopt.md";
+  "The platform does not migrate from these jobs or their data; see docs/guides/adopt.md";

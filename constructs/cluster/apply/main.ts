@@ -22,7 +22,7 @@ if [ "$mode" = prepare ] && [ -z "$former" ]; then
   exit 0
 fi
 [ "$mode" != turn ] || [ -z "$former" ] ||
-  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/adopt.md"
+  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md"
 if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed; then
   say "runs in its cluster; changes are for its turn"
   exit 0
@@ -88,7 +88,7 @@ fi
 
 [ -z "$former" ] || begin_switch
 [ "$adopt" = no ] || [ ! -e "$kept/switching" ] ||
-  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/adopt.md)"
+  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/guides/adopt.md)"
 write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad

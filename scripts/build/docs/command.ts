@@ -43,8 +43,8 @@ export async function generatedPages(program: Command, sources: readonly PageSou
       return readSynthesized(outdir);
     });
     return [
-      { file: "docs/guardrails.md", text: guardrailsPage() },
-      { file: "docs/foundation.md", text: foundationPage(foundation) },
+      { file: "docs/reference/guardrails.md", text: guardrailsPage() },
+      { file: "docs/reference/foundation.md", text: foundationPage(foundation) },
       { file: README, text: readme },
       { file: WORKER_PAGE, text: record ? worker : keepMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")) },
       { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },

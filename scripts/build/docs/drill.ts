@@ -5,7 +5,7 @@ import { DRILL_RECORD, FORMAT, type DrillRecord } from "../../drill/report/json"
 import { drillSummary } from "../../drill/report/markdown";
 import { withTables } from "./worker";
 
-export const DRILL_PAGE = "docs/drill.md";
+export const DRILL_PAGE = "docs/reference/drill.md";
 
 /** @returns undefined when no drill was recorded in this checkout. @throws Error when it has another format */
 export function readDrillRecord(file = DRILL_RECORD): DrillRecord | undefined {
@@ -22,7 +22,7 @@ export function renderDrillPage(page: string, record: DrillRecord | undefined): 
   return withTables(page, { cases: casesTable(), ...(record && { results: drillSummary(record) }) }, DRILL_PAGE);
 }
 
-/** Copies each row's measurement from the previous docs/worker.md into the row with the same id. */
+/** Copies each row's measurement from the previous docs/design/worker.md into the row with the same id. */
 export function keepMeasurements(page: string, previous: string): string {
   const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
   const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));

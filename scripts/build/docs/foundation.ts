@@ -1,4 +1,4 @@
-/** docs/foundation.md: the parts of foundation, with their Terraform addresses. */
+/** docs/reference/foundation.md: the parts of foundation, with their Terraform addresses. */
 
 /** Terraform JSON of a stack, as far as addresses need it. */
 export interface Addressed {

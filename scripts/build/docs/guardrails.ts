@@ -1,4 +1,4 @@
-/** docs/guardrails.md, from the rules themselves. */
+/** docs/reference/guardrails.md, from the rules themselves. */
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 

@@ -97,7 +97,7 @@ export function contractsPage(env: Environment): string {
     "",
     "## Secrets",
     "",
-    `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../secrets.md).`,
+    `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../guides/secrets.md).`,
     "",
     "| secret | path | read by | comes from | |",
     "|---|---|---|---|---|",

@@ -175,7 +175,7 @@ export function environmentPage(root: string): string {
   return [
     "# Reference: the environment file",
     "",
-    "Every field of an [environment file](../environments.md), from the schema that validates it (`environments/schema/`).",
+    "Every field of an [environment file](../guides/environments.md), from the schema that validates it (`environments/schema/`).",
     "A field with a default may be left out, and so may a group of such fields. `<name>` stands for that field's value.",
     'For the name "production", `gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.',
     'A field marked "may be left out" gets its default only when its whole group is left out.',

@@ -1,5 +1,5 @@
 /**
- * docs/worker.md: written by hand, but for the tables between its markers, which
+ * docs/design/worker.md: written by hand, but for the tables between its markers, which
  * come from the code, the worked example and the report of the last drill.
  */
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import type { Environment } from "../../../environments/schema";
 import { INEQUALITIES, marginMs } from "../../../environments/singleton/inequalities";
 import { SETTINGS } from "./worker-settings";
 
-export const WORKER_PAGE = "docs/worker.md";
+export const WORKER_PAGE = "docs/design/worker.md";
 /** Written by `gvfx drill singleton`. */
 export const DRILL_REPORT = "docs/drill.json";
 

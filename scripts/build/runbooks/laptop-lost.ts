@@ -33,13 +33,13 @@ export function laptopLost(env: Environment, gvfx: string): Runbook {
         actions: [
           "Remove its device from the tailnet and its SSH key from every machine. Revoke its tokens at Consul, Vault, Tailscale, Vultr and the registry.",
           `Replace what the states hold: ${code(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
-          "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../secrets.md#rotation), the exchange's keys first.",
+          "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
           createNewKit(gvfx),
         ],
         proves: "the old states open nothing",
         normal: "a healthy platform and a current kit",
         look: [`${gvfx} status`],
-        otherwise: ["Repeat an interrupted [rotation](../rotation.md): the same command resumes it."],
+        otherwise: ["Repeat an interrupted [rotation](../guides/rotation.md): the same command resumes it."],
       },
     ],
   };

@@ -41,7 +41,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         look: [`${gvfx} lease status`],
         otherwise: [
           `Find out why it did not start: ${code(`${gvfx} why gvfx-worker`)}.`,
-          "A worker on an unreachable node [stops itself](../worker.md) before its lease expires. You need not stop it.",
+          "A worker on an unreachable node [stops itself](../design/worker.md) before its lease expires. You need not stop it.",
           "If the node was lost during a drain or a deploy, a new allocation can stay `pending` for a day: it waits for the old one to confirm its stop. " +
             `Remove the disconnected node, which rejoins when it returns: ${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ` +
             `${code("nomad node status -verbose")} shows the ID.`,
@@ -61,12 +61,12 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         look: ["nomad node status", "nomad server members", `${gvfx} status`],
         otherwise: [
           `If it runs but does not rejoin, read its logs, on the node as root: ${code("journalctl -u nomad -u consul -n 50 --no-pager")}.`,
-          `If ${dataPlane.node} is lost for good, [restore its data](../restore.md#the-data-node-is-gone) first.`,
+          `If ${dataPlane.node} is lost for good, [restore its data](../guides/restore.md#the-data-node-is-gone) first.`,
           `To replace a node, power the old machine off. For an app node, remove it from Nomad, so that no job waits for it: ` +
             `${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${code("nomad node status -verbose")} shows the ID.`,
           `Prepare a machine with Docker, your SSH key, and the old one's name and address on the tailnet. Copy ${files.join(", ")} from another node. ` +
             "A witness that foundation created at Vultr needs no preparation: delete its instance, and the deploy recreates it. " +
-            "If the node ran your own Consul server or agent, install and configure Consul yourself, under the old node name ([settings](../existing-consul.md)): foundation does not. " +
+            "If the node ran your own Consul server or agent, install and configure Consul yourself, under the old node name ([settings](../guides/existing-consul.md)): foundation does not. " +
             "Remove the old member first (consul force-leave -prune NAME, with operator:write), and wait until a new server is a voter.",
           "In the environment file, set its `ssh.hostKey` to the new machine's key. " +
             "**Do not reuse the old host key:** a changed key is how foundation recognizes a new machine. " +

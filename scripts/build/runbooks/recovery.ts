@@ -5,7 +5,7 @@ import type { RunbookStep } from "./runbook";
 import { code } from "./shell";
 
 export const KIT_NOTE =
-  "KIT is the newest [recovery kit](../kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
+  "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
 
 /** For a cluster whose stored tokens may be lost with it. */
 export function firstDeployCredentials(gvfx: string): string {
@@ -63,7 +63,7 @@ export function resumeTrading(gvfx: string): RunbookStep {
     actions: [
       "**Orders after the recovery point exist only at the exchange, and a kill switch that was set after it is off again.** " +
         "Set every agent's kill switch, and compare the exchange's open orders and positions with the app's.",
-      `Make sure that [no legacy worker runs](../legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}, and clear the kill switches. ` +
+      `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}, and clear the kill switches. ` +
         "Before the cutover, give it to legacy instead.",
       createNewKit(gvfx),
     ],

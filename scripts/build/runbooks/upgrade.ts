@@ -50,7 +50,7 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         proves: "what Nomad knows can be put back: an older version does not read what a newer one wrote",
         normal: "a file, and a backup that is not older than an hour",
         look: ["nomad operator snapshot save before-upgrade.snap", `${gvfx} data backups`],
-        otherwise: ["a backup failed: mend that first (docs/backup.md)"],
+        otherwise: ["a backup failed: mend that first (docs/guides/backup.md)"],
       },
       {
         title: "Consul's servers, where Consul is upgraded",

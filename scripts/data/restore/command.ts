@@ -179,7 +179,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
 }
 
 const RESTORE_HELP = `
-Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. docs/restore.md is the runbook.`;
+Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. docs/guides/restore.md is the runbook.`;
 
 const CREDENTIALS = `
 Reads the backups' key from the secret store, by NOMAD_TOKEN (the operator's), or with Vault by VAULT_TOKEN and

@@ -132,7 +132,7 @@ function formatAgent({ node, name, version, unit, files }: FormerAgent, { versio
 export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes }: AdoptionPlan): string[] {
   if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
   return [
-    "The existing Nomad cluster will be adopted (docs/adopt.md).",
+    "The existing Nomad cluster will be adopted (docs/guides/adopt.md).",
     ...section("Changes:", [
       "First, each node saves a Raft snapshot, every replaced file and a rollback script in /var/lib/gvfx-adoption.",
       ...agents.map((agent) => formatAgent(agent, env)),

@@ -98,7 +98,7 @@ export async function dataPlane(
             stored.size === 0
               ? "nothing was written at all"
               : `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
-            "restore from the newest backup (docs/restore.md), and see Postgres' and MinIO's logs",
+            "restore from the newest backup (docs/guides/restore.md), and see Postgres' and MinIO's logs",
           ),
   });
   checks.push({
@@ -107,7 +107,7 @@ export async function dataPlane(
     outcome:
       (await files.fetch(model)) === artefact
         ? pass(`${artefact.length} characters`)
-        : fail("it is gone, or another", "restore from the newest backup (docs/restore.md)"),
+        : fail("it is gone, or another", "restore from the newest backup (docs/guides/restore.md)"),
   });
   for (const id of [model, ...stored.keys()]) await files.remove(id);
   const writes: Figure = { title: "writes acknowledged", value: stored.size, unit: "files" };

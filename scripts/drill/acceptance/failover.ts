@@ -103,7 +103,7 @@ export async function failover(
         ? pass(`${asked} of ${asked} requests were answered`)
         : fail(
             `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(longestOutage)))} ms at most`,
-            "see the gateway and the drain of that service in docs/lab.md",
+            "see the gateway and the drain of that service in docs/guides/lab.md",
           ),
   });
   for (const gap of gaps)

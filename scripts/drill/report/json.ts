@@ -1,4 +1,4 @@
-/** The report as data: docs/drill.md says what each field is. */
+/** The report as data: docs/reference/drill.md says what each field is. */
 import { marginsOf, type Margin, type MarginId } from "../analysis-margins";
 import { summariesOf, verdictOf, type CaseSummary, type Verdict } from "../analysis-summary";
 import type { DrillReport } from "../result";

@@ -73,7 +73,7 @@ function formatResult(
   gvfx: string,
 ): string {
   if (alertError !== null)
-    return `The test alert was not delivered: ${alertError}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/alerts.md)`;
+    return `The test alert was not delivered: ${alertError}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/guides/alerts.md)`;
   const accepted = "The destination accepted the test alert. Check that your phone shows it.";
   if (heartbeatError !== null)
     return `${accepted}\nThe heartbeat was ${heartbeatError}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;

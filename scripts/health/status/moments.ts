@@ -64,7 +64,7 @@ export async function certificateEnds(
         : [],
     ),
     ...authorityEnd("the authority of Nomad's certificates", authority ?? "", `${gvfx} rotate authority`),
-    ...authorityEnd("the authority of Consul's certificates", consul, "docs/rotation.md"),
+    ...authorityEnd("the authority of Consul's certificates", consul, "docs/guides/rotation.md"),
   ];
 }
 

@@ -87,7 +87,10 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 
   const command = new Command("kit")
     .description("create or restore the encrypted recovery kit: Terraform states, secrets and the backups' keys")
-    .addHelpText("after", `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE}. See docs/kit.md.`);
+    .addHelpText(
+      "after",
+      `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE}. See docs/guides/recovery-kit.md.`,
+    );
 
   command
     .command("create")

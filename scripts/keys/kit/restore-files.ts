@@ -71,7 +71,7 @@ function requireNamedPath(path: string, environment: () => Environment): void {
     "kit-path-outside",
     { path },
     `${path} was not written: it is outside this folder, and ${why}. The kit's files inside this folder are restored.\n` +
-      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/kit.md)`,
+      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/recovery-kit.md)`,
   );
 }
 

@@ -61,7 +61,7 @@ export const HOLDERS = {
   "legacy-lease": {
     stack: "cutover",
     paths: /\/legacy-lease\/.*token$/,
-    then: given("cutover", "legacy-lease-token", "the legacy worker, in its settings (docs/legacy-lease.md)"),
+    then: given("cutover", "legacy-lease-token", "the legacy worker, in its settings (docs/guides/legacy-lease.md)"),
   },
 } as const satisfies Readonly<Record<string, Holder>>;
 

@@ -155,7 +155,7 @@ export function passed({ restarted, secondsUntilWell }: OutageResult): boolean {
   return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= WELL_WITHIN.seconds;
 }
 
-/** Results as a Markdown table, for docs/lab.md. */
+/** Results as a Markdown table, for docs/guides/lab.md. */
 export function outageTable(results: readonly OutageResult[]): string {
   return [
     "| away | minutes | tasks restarted | failed requests | seconds until all was well |",

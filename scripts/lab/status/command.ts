@@ -37,7 +37,7 @@ export function registerStatus(lab: Command, environment: () => Environment, io:
       run(async ({ env, printResult }) => {
         if (env.lab?.existing)
           throw new UserError(
-            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\nFix: check its status on that machine (docs/lab.md#existing-machines)",
+            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\nFix: check its status on that machine (docs/guides/lab.md#existing-machines)",
           );
         const status = await collect(env, requireLab(env));
         printResult(status, () => textStatus(status));

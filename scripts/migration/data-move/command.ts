@@ -304,7 +304,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             throw refusal([
               `the data move ${id} is finished, and the legacy processes have written into the platform's Convex since. ` +
                 `To go back and give that up: ${moveSettings(env).commands.undo} --give-up-new-writes; to take it along: ` +
-                `export it and import it into legacy's (docs/data-move.md)`,
+                `export it and import it into legacy's (docs/guides/data-move.md)`,
             ]);
           const [start] = journal.entries();
           const mover = {

@@ -28,7 +28,7 @@ export function formatEstimate(
       ? [
           "  The reference rates were measured on a double of Convex.",
           "  The real import's rate is unknown until it is rehearsed, and may be several times slower.",
-          "  See docs/data-move.md#the-trading-halt.",
+          "  See docs/guides/data-move.md#the-trading-halt.",
         ]
       : []),
   ];

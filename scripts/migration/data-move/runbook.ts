@@ -21,11 +21,11 @@ export function dataMovePage({ commands }: MoveSettings): string {
     commands.undo,
     "```",
     "",
-    "Choose a time when trading can be halted for longer than [the estimate](../data-move.md#the-trading-halt).",
+    "Choose a time when trading can be halted for longer than [the estimate](../guides/data-move.md#the-trading-halt).",
     "Normal: it goes through by itself, and says at its end for how long trading was halted and the legacy worker and API were stopped.",
     "When it stops earlier, it names the step, what is wrong and what mends it.",
     "Until then legacy is as `status` says.",
-    "What it proves, and what to do by hand when it cannot: [data-move.md](../data-move.md).",
+    "What it proves, and what to do by hand when it cannot: [data-move.md](../guides/data-move.md).",
     ...phases.flatMap((phase) => [
       "",
       `## ${phase[0].toUpperCase()}${phase.slice(1)}`,

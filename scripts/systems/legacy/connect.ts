@@ -9,7 +9,7 @@ import { TIMESCALE_KEY, effectiveValues } from "./variables";
 import type { LegacyHost } from "./types";
 import { legacyHost, type HostCommands } from "./host";
 
-/** Part of the lease program's command line (docs/legacy-lease.md). */
+/** Part of the lease program's command line (docs/guides/legacy-lease.md). */
 export const LEASE_PROGRAM = "worker-lease";
 
 export function hostCommands({ legacy, dataMove }: Connection["env"]): HostCommands {
