@@ -44,14 +44,11 @@ test("every runbook that an operator may need is there, each with what is normal
   );
   for (const { text } of pages.filter(({ file }) => !file.endsWith("data-move.md"))) {
     const steps = text
-      .split("\n## ")
+      .split("\n### ")
       .slice(1)
       .filter((step) => /^\d+\. /.test(step));
     expect(steps.length).toBeGreaterThan(2);
-    for (const step of steps)
-      expect(step).toMatch(
-        /It proves that [^]*Normal: [^]*Look yourself:\n\n```sh\n.+\n[^]*When it does not pass:\n\n1\. /,
-      );
+    for (const step of steps) expect(step).toMatch(/Verifies: .+\n\n```sh\n.+\n[^]*Expected: .+\n\nOtherwise:\n\n1\. /);
   }
 });
 
