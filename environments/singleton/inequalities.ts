@@ -26,12 +26,12 @@ export function singletonFindings(env: SingletonTimes): Finding[] {
     if (margin >= inequality.atLeast.milliseconds) return [];
     const verdict =
       margin < 0
-        ? `is broken by ${Duration.ms(-margin)}`
-        : `leaves ${Duration.ms(margin)}, and must leave ${inequality.atLeast}`;
+        ? `is violated by ${Duration.ms(-margin)}`
+        : `has a margin of ${Duration.ms(margin)} but needs ${inequality.atLeast}`;
     return [
       {
         path: inequality.field,
-        message: `[${inequality.id}] ${inequality.statement} ${verdict} (${inequality.left(env)} ≤ ${inequality.right(env)}): ${inequality.why}; ${inequality.fix}`,
+        message: `[${inequality.id}] ${inequality.statement} ${verdict} (${inequality.left(env)} ≤ ${inequality.right(env)}): ${inequality.why}. Fix: ${inequality.fix}`,
         example: inequality.example,
       },
     ];

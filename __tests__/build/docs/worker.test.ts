@@ -14,15 +14,17 @@ import { keepMeasurements } from "../../../scripts/build/docs/drill";
 const root = join(__dirname, "..", "..", "..");
 
 test("each inequality and each promise is a row, measured or not", () => {
-  const { inequalities, promises } = workerTables([environment], {
+  const { inequalities, promises, margins } = workerTables([environment], {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
   });
   for (const { id } of INEQUALITIES) expect(inequalities).toContain(`| \`${id}\` (`);
   for (const { id } of PROMISES) expect(promises).toContain(`| \`${id}\` |`);
-  expect(inequalities).toContain("9s120ms of 10s (7 ");
-  expect(promises).toContain("2s100ms of 5 s (1 ");
-  expect(inequalities + promises).not.toContain("undefined");
+  expect(margins).toMatch(/^\| `dead-after` .*\| 9\.12 s against 10 s \(7 /m);
+  expect(margins).toMatch(/^\| `take-over` .*\| not measured yet \|$/m);
+  expect(inequalities).not.toContain("not measured yet");
+  expect(promises).toContain("2.1 s against 5 s (1 ");
+  expect(inequalities + promises + margins).not.toContain("undefined");
 });
 
 test("margins and values are each environment's own", () => {
@@ -57,7 +59,7 @@ test("only what is between the markers is replaced, and a page without them is r
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
   );
   expect(() => withTables(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
-  expect(workerPage(environment)).toContain("## Look and act");
+  expect(workerPage(environment)).toContain("## Limits of the guarantee");
 });
 
 test("the drill's report is read, and a malformed one is an error", () => {

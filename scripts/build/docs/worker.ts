@@ -8,6 +8,8 @@ import { PROMISES } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { INEQUALITIES, marginMs } from "../../../environments/singleton/inequalities";
+import type { MarginId } from "../../drill/analysis-margins";
+import type { BoundId } from "../../drill/result";
 import { SETTINGS } from "./worker-settings";
 
 export const WORKER_PAGE = "docs/design/worker.md";
@@ -35,19 +37,35 @@ export function drillMargins(file = DRILL_REPORT): Margins {
   return drillMarginsSchema.parse(JSON.parse(text)).margins;
 }
 
+/** The inequalities that the drill measures a part of: from, until, and the value that it is compared with. */
+const INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
+  "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],
+  "take-over": [
+    "that renewal, or a killed worker's last tick",
+    "another allocation holds the lease",
+    "2 × `ttl` + `lockDelay` + 2 × `renewEvery`",
+  ],
+  detection: ["the node is lost", "the replacement's lease program starts", "2 × `minHeartbeatTtl` + `heartbeatGrace`"],
+  "detection-leader": ["the Nomad leader's node is lost", "the same", "an election + `failoverHeartbeatTtl`"],
+};
+
 /** The tables, by the name that their markers have. */
 export function workerTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
   return {
     promises: table(
-      ["id", "what", "at most", "measured"],
+      ["id", "interval", "limit", "longest measured"],
       PROMISES.map(({ id, what, most }) => [`\`${id}\``, what, `${most}`, measured(margins[id])]),
+    ),
+    margins: table(
+      ["id", "from", "until", "compared with", "longest measured"],
+      Object.entries(INTERVALS).map(([id, cells]) => [`\`${id}\``, ...cells, measured(margins[id])]),
     ),
     settings: table(
       ["setting", ...environments.map(({ name }) => name), "where", "why"],
       SETTINGS.map((row) => [row.name, ...environments.map((env) => row.value(env)), `\`${row.where}\``, row.why]),
     ),
     inequalities: table(
-      ["id", "what must hold", ...environments.map(({ name }) => name), "must leave", "measured", "why", "source"],
+      ["id", "inequality", ...environments.map(({ name }) => `${name}: margin`), "minimum margin", "why", "source"],
       INEQUALITIES.map((inequality) => [
         `\`${inequality.id}\` (${inequality.kind})`,
         inequality.statement,
@@ -55,7 +73,6 @@ export function workerTables(environments: readonly Environment[], margins: Marg
           (env) => `${inequality.left(env)} ≤ ${inequality.right(env)}: ${Duration.ms(marginMs(inequality, env))}`,
         ),
         `${inequality.atLeast}`,
-        measured(margins[inequality.id]),
         inequality.why,
         inequality.source,
       ]),
@@ -63,10 +80,12 @@ export function workerTables(environments: readonly Environment[], margins: Marg
   };
 }
 
+const formatSeconds = (ms: number): string => `${Math.round(ms) / 1_000} s`;
+
 function measured(margin: Margins[string] | undefined): string {
   if (!margin) return "not measured yet";
   const { measuredMs, of, samples } = margin;
-  return `${Duration.ms(Math.round(measuredMs))} of ${typeof of === "number" ? Duration.ms(Math.round(of)) : of} (${samples} sample${samples === 1 ? "" : "s"})`;
+  return `${formatSeconds(measuredMs)} against ${typeof of === "number" ? formatSeconds(of) : of} (${samples} sample${samples === 1 ? "" : "s"})`;
 }
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
