@@ -6,7 +6,7 @@ import { CASES } from "./cases";
 export function casesTable(): string {
   const cases = [...groupBy(CASES, ({ group }) => group).values()].flat();
   return [
-    "| case | what happens | expected of the worker with a lease, besides that there are never two |",
+    "| case | fault | expected with the lease |",
     "|---|---|---|",
     ...cases.map(
       ({ id, title, expect, long, smoke }) =>
@@ -17,11 +17,11 @@ export function casesTable(): string {
 
 function expected({ gap, overlap, undisturbed, mayRunOn, refused }: Expected): string {
   const parts = [
-    ...(refused ? ["Nomad refuses it"] : []),
-    ...(undisturbed ? ["it runs on, undisturbed"] : []),
-    ...(mayRunOn ? ["it runs on, or another one does"] : []),
-    ...(gap ? [`${gap} at most without one`] : []),
-    ...(overlap ? [`two for less than ${overlap}, in which no order leaves`] : []),
+    ...(refused ? ["rejected by Nomad"] : []),
+    ...(undisturbed ? ["no interruption"] : []),
+    ...(mayRunOn ? ["no interruption, or a handover"] : []),
+    ...(gap ? [`gap ≤ ${gap}`] : []),
+    ...(overlap ? [`overlap < ${overlap}, with no order sent`] : []),
   ];
-  return parts.length > 0 ? parts.join("; ") : "one runs again when the fault is gone";
+  return parts.length > 0 ? parts.join("; ") : "recovers after the fault";
 }

@@ -52,7 +52,7 @@ const TWO_FOR = Duration.seconds(15);
 
 const partition = (seconds: number, leader: boolean): DrillCase => ({
   id: `partition-${seconds}${leader ? "-leader" : ""}`,
-  title: `worker's node cut off for ${seconds} s${leader ? ", Nomad's leader on it" : ""}`,
+  title: `worker's node${leader ? " (Nomad leader)" : ""} partitioned for ${seconds} s`,
   group: "Network",
   given: { leader: leader ? "worker-node" : "other", awayFromData: true },
   steps: [{ fault: "partition", at: "worker-node", for: Duration.seconds(seconds) }],
@@ -73,7 +73,7 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "node-killed-leader",
-    title: "worker's node killed, Nomad's leader with it",
+    title: "worker's node (Nomad leader) killed",
     group: "Nodes",
     given: { leader: "worker-node", awayFromData: true },
     steps: [{ fault: "kill", at: "worker-node", for: "until replaced" }],
@@ -81,7 +81,7 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "leader-silent",
-    title: "Nomad's leader on another machine falls silent, worker's node healthy",
+    title: "Nomad leader on another machine paused",
     group: "Nodes",
     given: { leader: "witness" },
     steps: [{ fault: "pause", at: "leader", for: Duration.seconds(45) }],
@@ -89,7 +89,7 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "node-paused",
-    title: "worker's whole node paused for 60 s, and resumed",
+    title: "worker's node paused for 60 s",
     group: "Nodes",
     given: { leader: "other", awayFromData: true },
     steps: [{ fault: "pause", at: "worker-node", for: A_MINUTE }],
@@ -98,7 +98,7 @@ export const CASES: readonly DrillCase[] = [
 
   {
     id: "cut-short",
-    title: "worker's node cut off for 4 s, less than the heartbeat's grace",
+    title: "worker's node partitioned for 4 s, within the heartbeat grace",
     group: "Network",
     steps: [{ fault: "partition", at: "worker-node", for: SHORT_CUT }, { wait: AFTER_SHORT_CUT }],
     expect: { ...UNDISTURBED, silentFor: CUT_SHOWS },
@@ -112,14 +112,14 @@ export const CASES: readonly DrillCase[] = [
   partition(300, true),
   {
     id: "consul-cut",
-    title: "worker's node cut off from Consul alone",
+    title: "worker's node partitioned from Consul only",
     group: "Network",
     steps: [{ fault: "cut-consul", at: "worker-node", for: LONG_ENOUGH }],
     expect: NEVER_TWO,
   },
   {
     id: "nomad-cut",
-    title: "worker's node cut off from Nomad alone",
+    title: "worker's node partitioned from Nomad only",
     group: "Network",
     given: { leader: "other" },
     steps: [{ fault: "cut-nomad", at: "worker-node", for: LONG_ENOUGH, replaces: true }],
@@ -128,14 +128,14 @@ export const CASES: readonly DrillCase[] = [
 
   {
     id: "agent-killed",
-    title: "Nomad agent killed with -9, back after two seconds",
+    title: "Nomad agent killed, back after 2 s",
     group: "Processes",
     steps: [{ fault: "kill-nomad-agent" }, { wait: AFTER_AGENT }],
     expect: UNDISTURBED,
   },
   {
     id: "agent-dead",
-    title: "Nomad agent killed with -9 and dead for 40 s while the container lives",
+    title: "Nomad agent down for 40 s, container still running",
     group: "Processes",
     given: { leader: "other" },
     steps: [{ fault: "crash-nomad", at: "worker-node", for: LONG_ENOUGH, replaces: true }],
@@ -143,28 +143,28 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "consul-agent-dead",
-    title: "Consul agent of worker's node killed with -9 and dead for 40 s",
+    title: "Consul agent on worker's node down for 40 s",
     group: "Processes",
     steps: [{ fault: "crash-consul", at: "worker-node", for: LONG_ENOUGH }],
     expect: UNDISTURBED,
   },
   {
     id: "engine-killed",
-    title: "Docker engine of worker's node killed with -9",
+    title: "Docker daemon on worker's node killed",
     group: "Processes",
     steps: [{ fault: "kill-engine", replaces: true }],
     expect: WORKER_DIED,
   },
   {
     id: "container-paused",
-    title: "worker's container paused past its lease, and resumed",
+    title: "worker's container paused past its lease",
     group: "Processes",
     steps: [{ fault: "pause", at: "workers", for: Duration.seconds(40) }],
     expect: NEVER_TWO,
   },
   {
     id: "wrapper-killed",
-    title: "lease wrapper killed with -9",
+    title: "lease program killed",
     group: "Processes",
     steps: [{ fault: "kill-wrapper", replaces: true }],
     expect: WORKER_DIED,
@@ -189,7 +189,7 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "bad-redeploy",
-    title: "a new version that crashes, and is reverted",
+    title: "a new version that crashes and is reverted",
     group: "Operations",
     steps: [{ act: "bad-redeploy" }, { wait: Duration.seconds(10) }],
     expect: NEVER_TWO,
@@ -231,7 +231,7 @@ export const CASES: readonly DrillCase[] = [
   },
   {
     id: "replaced",
-    title: "Terraform's resource tainted and replaced",
+    title: "Terraform resource tainted and replaced",
     group: "Operations",
     steps: [{ act: "replace", replaces: true }],
     expect: HAND_OVER,
@@ -246,7 +246,7 @@ export const CASES: readonly DrillCase[] = [
 
   {
     id: "consul-leader",
-    title: "Consul's leader restarted",
+    title: "Consul leader restarted",
     group: "Consul",
     steps: [{ fault: "restart-consul-leader" }, { wait: AFTER_CONSUL_LEADER }],
     expect: UNDISTURBED,
@@ -261,7 +261,7 @@ export const CASES: readonly DrillCase[] = [
 
   {
     id: "clock",
-    title: "wall clock of the worker and its wrapper an hour ahead, then an hour behind",
+    title: "worker's wall clock set an hour ahead, then an hour behind",
     group: "Clock",
     given: { movableClock: true },
     steps: [{ act: "clock-jump" }],

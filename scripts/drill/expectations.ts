@@ -26,45 +26,44 @@ export function judge(
     // The upper bound, a tick longer than what was seen.
     {
       id: "two",
-      what: allowed === 0 ? "two workers: never" : `two workers: for ${allowed} ms at most`,
+      what: allowed === 0 ? "no worker overlap" : `worker overlap below ${allowed} ms`,
       held: allowed === 0 ? lease.overlapAtMostMs === 0 : lease.overlapAtMostMs < allowed,
-      found: `${ms(lease.overlapMs)} seen, ${ms(lease.overlapAtMostMs)} at most`,
+      found: `${ms(lease.overlapMs)} observed, at most ${ms(lease.overlapAtMostMs)}`,
       ...frozen,
     },
     {
       id: "two-at-exchange",
-      what:
-        allowed === 0 ? "two workers at the exchange: never" : `two workers at the exchange: for ${allowed} ms at most`,
+      what: allowed === 0 ? "no overlap at the exchange" : `overlap at the exchange below ${allowed} ms`,
       held: allowed === 0 ? lease.connectionOverlapMs === 0 : lease.connectionOverlapMs < allowed,
       found: ms(lease.connectionOverlapMs),
     },
     {
       id: "two-between",
-      what: "two workers between the cases: never",
+      what: "no overlap between cases",
       held: overlapBeforeMs === 0,
-      found: `${ms(overlapBeforeMs)} since the case before`,
+      found: `${ms(overlapBeforeMs)} since the previous case`,
     },
     {
       id: "order-twice",
-      what: "an order sent twice: none",
+      what: "no duplicate order",
       held: duplicates.orders === 0,
       found: `${duplicates.orders} of ${duplicates.ordersSent}`,
     },
     {
       id: "order-too-late",
-      what: "an order of a worker that another one had followed: none",
+      what: "no order from a superseded worker",
       held: duplicates.ordersInOverlap === 0,
       found: String(duplicates.ordersInOverlap),
     },
     {
       id: "orders-came",
-      what: "orders came, so this means something",
+      what: "orders were sent during the run",
       held: duplicates.ordersSent > 0,
       found: String(duplicates.ordersSent),
     },
     {
       id: "ingested-twice",
-      what: "an ingestion run beside another, or a row written twice: none",
+      what: "no concurrent ingestion run or duplicate row",
       held: duplicates.runs === 0 && duplicates.rows === 0,
       found: `${duplicates.runs} runs, ${duplicates.rows} rows`,
     },
@@ -72,7 +71,7 @@ export function judge(
       ? [
           {
             id: "gap",
-            what: `without a worker: ${gap} at most`,
+            what: `gap of at most ${gap}`,
             held: lease.longestGapMs <= gap.milliseconds,
             found: ms(lease.longestGapMs),
             ...at(lease.longestGapMs, gap.milliseconds),
@@ -85,16 +84,16 @@ export function judge(
       : [
           {
             id: "reached",
-            what: "the fault reached the worker: another one began",
+            what: "the fault took effect: another worker started",
             held: lease.starts > 0,
-            found: `${lease.starts} began`,
+            found: `${lease.starts} started`,
           },
         ]),
     ...(expected.silentFor
       ? [
           {
             id: "cut-off",
-            what: `the cut reached the worker: no order of it came for ${expected.silentFor} at least`,
+            what: `the partition took effect: no order from the worker for at least ${expected.silentFor}`,
             held: silentForMs >= expected.silentFor.milliseconds,
             found: ms(silentForMs),
           },
@@ -104,18 +103,25 @@ export function judge(
       ? [
           {
             id: "undisturbed",
-            what: "the worker runs on, undisturbed",
+            what: "the worker is not interrupted",
             held: lease.undisturbed,
-            found: lease.undisturbed ? "undisturbed" : `${lease.starts} started, ${ms(lease.longestGapMs)} without one`,
+            found: lease.undisturbed ? "undisturbed" : `${lease.starts} started, gap of ${ms(lease.longestGapMs)}`,
           },
         ]
       : []),
     ...(expected.refused
-      ? [{ id: "refused", what: "Nomad refuses it", held: refused !== undefined, found: refused ?? "accepted" }]
+      ? [
+          {
+            id: "refused",
+            what: "Nomad rejects the request",
+            held: refused !== undefined,
+            found: refused ?? "accepted",
+          },
+        ]
       : []),
     {
       id: "well-again",
-      what: "a worker runs when the fault is gone, and all is well",
+      what: "after the fault, a worker runs and the lab is healthy",
       held: recoveredMs !== null && lease.downForMs !== null,
       found: recoveredMs === null ? "not in time" : `after ${ms(recoveredMs)}`,
     },

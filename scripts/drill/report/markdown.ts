@@ -5,9 +5,9 @@ import type { DrillRecord } from "./json";
 import { earlierText, instantText, shortCommit, timeText } from "./words";
 
 const VERDICTS: Readonly<Record<DrillRecord["verdict"], string>> = {
-  held: "every expectation of every case and repetition held",
+  held: "every expectation held",
   failed: "not every expectation held",
-  incomplete: "every finished run held, but some runs are missing",
+  incomplete: "every completed run passed, but some runs are missing",
 };
 
 /** A paragraph, and a table with one row for each case: the worst of its repetitions. */
@@ -15,9 +15,9 @@ export function drillSummary(record: DrillRecord): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);
   return [
-    `${instantText(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, each case ${pluralize(settings.repetitions, "time")}: ${VERDICTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} broke off before, and ${brokeOff.length === 1 ? "was" : "were"} begun again` : ""}. The worst of the repetitions, to one tick (${TICK_MS} ms) on each side; the worker is the lab's double.`,
+    `${instantText(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${TICK_MS} ms) at either end; the worker is the lab's double.`,
     "",
-    "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | held |",
+    "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | passed |",
     "|---|---|---|---|---|---|---|",
     ...summary.map(({ title, policies, duplicates, passed, runs: of, measured }) => {
       const times = (["overlapMs", "longestGapMs"] as const).flatMap((what) =>

@@ -4,7 +4,7 @@ import type { EarlierRuns, Policy } from "../result";
 
 /** What each policy is, in a line. */
 export const POLICY_WORDS: Readonly<Record<Policy, string>> = {
-  lease: "the platform's worker: it runs while it holds the lease",
+  lease: "the platform's worker, which runs only while it holds the lease",
   plain:
     "the same program under the usual hand-written policy: no lease, no disconnect block, rescheduled without limit",
 };
@@ -39,8 +39,8 @@ export function earlierText(
   const count = runs.reduce((sum, { repetitions }) => sum + repetitions.length, 0);
   const other = Object.entries(values).map(([name, value]) => `${code(name)} was ${value}`);
   return (
-    `${pluralize(count, "run")} ${count === 1 ? "is" : "are"} older, ` +
-    `of commit ${code(shortCommit(commit))}${other.length > 0 ? `, when ${other.join(" and ")}, which decides none of their cases; those that it decides were run again` : ""}: ` +
+    `${pluralize(count, "run")} ${count === 1 ? "is" : "are"} ` +
+    `from earlier commit ${code(shortCommit(commit))}${other.length > 0 ? `, when ${other.join(" and ")} (the cases that this affects were rerun)` : ""}: ` +
     `${runs.map(({ caseId, repetitions }) => `${code(caseId)} (${repetitions.join(", ")})`).join(", ")}.`
   );
 }
