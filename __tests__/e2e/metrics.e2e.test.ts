@@ -49,7 +49,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
   test("every panel has something to draw", async () => {
     const panels = screen(environment).sections.flatMap((section) => section.panels);
     // The doubles keep their orders at the exchange's, and the first backup may take ten minutes to come.
-    const later = ["Orders in ten minutes", "Age of the newest backup", "Lag of the continuous backup"];
+    const later = ["Orders per 10 minutes", "Backup age", "Backup lag"];
     const drawn = panels.filter(({ title }) => !later.includes(title));
     await eventually(60, async () => {
       const lines = await Promise.all(
@@ -79,10 +79,10 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     } finally {
       await gvfxLab("heal");
     }
-    await eventually(150, async () => expect((await told()).slice(before)[1]).toBe(`info: It is over: ${said}`));
+    await eventually(150, async () => expect((await told()).slice(before)[1]).toBe(`info: Resolved: ${said}`));
     const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "status", "--since", "10m"], { env: GVFX_LAB });
     expect(output).toMatch(/witness +alert NodeAway for \d+/);
-    expect(output).not.toMatch(/Not asked/);
+    expect(output).not.toMatch(/Not checked/);
   });
 
   test("deploys are marked", async () => {

@@ -20,7 +20,7 @@ test("planted: no connection of Prometheus stays open to what waits for its last
 test("what Prometheus takes for a template of its own reaches it as it is", () => {
   const [{ Templates }] = renderJob(metricsJob(environment, pinned)).TaskGroups[0].Tasks;
   const rules = Templates!.find(({ DestPath }) => DestPath === "local/rules.json")!.EmbeddedTmpl;
-  expect(rules).toContain('{{ "{{" }} $labels.node }} does not answer');
+  expect(rules).toContain('{{ "{{" }} $labels.node }} is unreachable');
   // Nomad is left with constants alone.
   expect(rules.replaceAll('{{ "{{" }}', "")).not.toContain("{{");
 });

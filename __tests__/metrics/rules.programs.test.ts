@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { alertRules, ruleFile } from "../../constructs/metrics/rules";
+import { screen } from "../../constructs/metrics/screen";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -38,32 +39,32 @@ const CASES: Readonly<Record<string, Case>> = {
     fault: { 'up{job="nomad",node="server-2"}': "0x30" },
     well: { 'up{job="nomad",node="server-2"}': "1x30" },
     labels: { job: "nomad", node: "server-2" },
-    says: "server-2 does not answer: one more loss, and the cluster decides nothing any more",
+    says: "server-2 is unreachable: Nomad loses quorum if another server fails",
   },
   FeedsSilent: {
     fault: { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     // Without a worker that is the fault, and the guardian tells it.
     well: { 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     labels: {},
-    says: "A worker runs, and feeds that bring nothing: 1",
+    says: "Stale feeds while the worker is running: 1",
   },
   OrdersFailed: {
     fault: { 'gvfx_orders_count{status="failed"}': "0x19 1x10" },
     well: { 'gvfx_orders_count{status="failed"}': "7x30" },
     labels: { status: "failed" },
-    says: "1 orders failed within ten minutes",
+    says: "Failed orders in the last 10 minutes: 1",
   },
   AddressUnknown: {
     fault: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "0x30" },
     well: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "1x30" },
     labels: { node: "server-2" },
-    says: "server-2 leaves by an address that the exchange does not know: no worker runs there",
+    says: "server-2 has a public address that is not in egress.addresses: no worker can run there",
   },
   ErrorsForUsers: {
     fault: requests("0+60x30"),
     well: requests("0+6x30"),
     labels: {},
-    says: "10% of what users ask is answered by an error",
+    says: "10% of user requests fail with a 5xx status",
   },
   DiskFull: {
     fault: { 'nomad_client_host_disk_used_percent{node="server-1",disk="/dev/sda1"}': "91x30" },
@@ -81,7 +82,7 @@ const CASES: Readonly<Record<string, Case>> = {
     fault: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "864000x30" },
     well: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "8640000x30" },
     labels: { node: "witness" },
-    says: "Nomad's certificate on witness ends in 10d 0h 0m 0s",
+    says: "Nomad's certificate on witness expires in 10d 0h 0m 0s",
   },
 };
 
@@ -107,17 +108,33 @@ describeUnless(missing, "alerts", () => {
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
       alert_rule_test: [{ eval_time: "20m", alertname, exp_alerts }],
     });
-    writeFileSync(
-      join(folder, "test.json"),
-      JSON.stringify({
-        rule_files: ["rules.json"],
-        evaluation_interval: "1m",
-        tests: [run(fault, [told]), run(well, [])],
-      }),
-    );
-    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", join(folder, "test.json")], {
-      encoding: "utf8",
-    });
-    expect([status, status === 0 ? "" : stdout + stderr]).toEqual([0, ""]);
+    expectPromtoolPasses([run(fault, [told]), run(well, [])]);
   });
+
+  test("the dashboard's current state ignores a series that is no longer scraped", () => {
+    const { queries } = screen(environment).state;
+    const series = [
+      ['gvfx_guardian_switches{worker_owner="nomad"}', queries.owner, '{worker_owner="nomad"}'],
+      ['gvfx_worker_lease_phase{phase="active",node="server-1"}', queries.worker, '{node="server-1"}'],
+      ['up{job="nomad",node="witness"}', queries.nodes, '{node="witness"}'],
+      ["gvfx_backup_lag_seconds", queries.backupLag, "{}"],
+    ];
+    expectPromtoolPasses(
+      series.map(([name, expr, labels]) => ({
+        interval: "15s",
+        input_series: [{ series: name, values: "1x4" }],
+        promql_expr_test: [
+          { expr, eval_time: "90s", exp_samples: [{ labels, value: 1 }] },
+          { expr, eval_time: "2m", exp_samples: [] },
+        ],
+      })),
+    );
+  });
+
+  function expectPromtoolPasses(tests: readonly object[]): void {
+    const file = join(folder, "test.json");
+    writeFileSync(file, JSON.stringify({ rule_files: ["rules.json"], evaluation_interval: "1m", tests }));
+    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], { encoding: "utf8" });
+    expect([status, status === 0 ? "" : stdout + stderr]).toEqual([0, ""]);
+  }
 });

@@ -40,7 +40,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
     rationale:
-      "prefers the node that does not hold the data, so it can tell how that one was lost; what was measured stays there, and is lost with it",
+      "avoids the data node, so that it can record that node's failure; its history is stored on its own node and is lost with it",
     group: {
       kind: "singleton",
       name: "metrics",

@@ -48,7 +48,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `up{job="nomad"} == 0`,
       for: Duration.minutes(1),
       severity: "critical",
-      summary: "{{ $labels.node }} does not answer: one more loss, and the cluster decides nothing any more",
+      summary: "{{ $labels.node }} is unreachable: Nomad loses quorum if another server fails",
       help: "gvfx status",
     },
     {
@@ -57,7 +57,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `count(${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
       for: Duration.minutes(2),
       severity: "critical",
-      summary: "A worker runs, and feeds that bring nothing: {{ $value }}",
+      summary: "Stale feeds while the worker is running: {{ $value }}",
       help: "gvfx data coverage",
     },
     {
@@ -66,7 +66,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `max by (status) (${FAILED_ORDERS}) - min by (status) (min_over_time(${FAILED_ORDERS}[10m])) > 0`,
       for: Duration.seconds(0),
       severity: "critical",
-      summary: '{{ $value | printf "%.0f" }} orders failed within ten minutes',
+      summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
       help: "gvfx logs worker",
     },
     ...(env.egress
@@ -76,7 +76,7 @@ export function alertRules(env: Environment): AlertRule[] {
             expr: "gvfx_worker_lease_public_address_expected == 0",
             for: Duration.seconds(15),
             severity: "critical" as const,
-            summary: "{{ $labels.node }} leaves by an address that the exchange does not know: no worker runs there",
+            summary: "{{ $labels.node }} has a public address that is not in egress.addresses: no worker can run there",
             help: "gvfx lease status",
           },
         ]
@@ -86,7 +86,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `${ERROR_RATIO} > ${errors} and sum(increase(haproxy_frontend_http_requests_total[5m])) > ${FEWEST_REQUESTS}`,
       for: Duration.minutes(1),
       severity: "critical",
-      summary: "{{ $value | humanizePercentage }} of what users ask is answered by an error",
+      summary: "{{ $value | humanizePercentage }} of user requests fail with a 5xx status",
       help: "gvfx status",
     },
     {
@@ -110,7 +110,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `min by (node) (nomad_agent_tls_cert_expiration_seconds) < ${RENEW_WITHIN.seconds}`,
       for: Duration.minutes(10),
       severity: "warning",
-      summary: "Nomad's certificate on {{ $labels.node }} ends in {{ $value | humanizeDuration }}",
+      summary: "Nomad's certificate on {{ $labels.node }} expires in {{ $value | humanizeDuration }}",
       help: "gvfx rotate certificates",
     },
   ];

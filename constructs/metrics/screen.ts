@@ -28,55 +28,76 @@ export interface Mark {
   readonly when: "changes" | "appears" | "lasts" | "missing";
 }
 
+/** What the dashboard leads with. */
+export interface CurrentState {
+  readonly nodes: readonly string[];
+  readonly maxLagSeconds: number;
+  readonly queries: Readonly<Record<"owner" | "worker" | "nodes" | "backupLag", string>>;
+}
+
 export interface Screen {
   readonly environment: string;
+  readonly state: CurrentState;
   readonly sections: readonly Section[];
   readonly marks: readonly Mark[];
 }
+
+/** After a restart Prometheus returns a series' last sample for five minutes. One older than three scrapes is not current. */
+const current = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
 
 export function screen(env: Environment): Screen {
   const asked = questions(env).map(({ name }) => name);
   const { lateAfter, maxLag } = env.dataPlane.backup;
   return {
     environment: env.name,
+    state: {
+      nodes: [...env.nodes, env.witness].map(({ name }) => name),
+      maxLagSeconds: maxLag.seconds,
+      queries: {
+        owner: `max by (worker_owner) (${current("gvfx_guardian_switches")})`,
+        worker: `max by (node) (${current('gvfx_worker_lease_phase{phase="active"}')})`,
+        nodes: `min by (node) (${current('up{job="nomad"}')})`,
+        backupLag: `max(${current("gvfx_backup_lag_seconds")})`,
+      },
+    },
     marks: [
       {
         // A value counts for five minutes, so only the number of samples shows a gap.
-        what: "down: gvfx-metrics, or its node",
+        what: "No metrics: gvfx-metrics or its node was down",
         expr: `max(count_over_time(up{job="nomad"}[20s]))`,
         by: "",
         when: "missing",
       },
-      { what: "outage:", expr: OUTAGES, by: "finding", when: "lasts" },
-      { what: "away:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },
+      { what: "Outage:", expr: OUTAGES, by: "finding", when: "lasts" },
+      { what: "Node unreachable:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },
       {
-        what: "no worker ran",
+        what: "No active worker",
         expr: `sum(gvfx_worker_lease_phase{phase="active"} or gvfx_guardian_switches * 0) == 0 and on () gvfx_guardian_switches{worker_owner="nomad"}`,
         by: "",
         when: "lasts",
       },
       {
-        what: "alert",
+        what: "Alert:",
         expr: `max by (alertname) (ALERTS{alertstate="firing",alertname!="Outage"})`,
         by: "alertname",
         when: "lasts",
       },
       {
-        what: "deploy",
+        what: "Deployed",
         expr: "max by (exported_job) (gvfx_guardian_job_version)",
         by: "exported_job",
         when: "changes",
       },
-      { what: "worker on", expr: `${WORKER_RUNS} == 1`, by: "node", when: "appears" },
-      { what: "", expr: "max by (kind) (gvfx_guardian_procedure)", by: "kind", when: "lasts" },
+      { what: "Worker active on", expr: `${WORKER_RUNS} == 1`, by: "node", when: "appears" },
+      { what: "Procedure:", expr: "max by (kind) (gvfx_guardian_procedure)", by: "kind", when: "lasts" },
     ],
     sections: [
       {
         title: "Worker",
         panels: [
-          { title: "Runs on", expr: WORKER_RUNS, by: "node", unit: "yes" },
+          { title: "Active on", expr: WORKER_RUNS, by: "node", unit: "yes" },
           {
-            title: "Since the lease was renewed",
+            title: "Time since lease renewal",
             expr: "max by (node) (gvfx_worker_lease_since_renewal_seconds)",
             by: "node",
             unit: "seconds",
@@ -85,7 +106,7 @@ export function screen(env: Environment): Screen {
           ...(asked.includes("gvfx_orders")
             ? [
                 {
-                  title: "Orders in ten minutes",
+                  title: "Orders per 10 minutes",
                   expr: "max by (status) (delta(gvfx_orders_count[10m]))",
                   by: "status",
                   unit: "count",
@@ -109,7 +130,7 @@ export function screen(env: Environment): Screen {
           ]
         : []),
       {
-        title: "Users",
+        title: "Gateway",
         panels: [
           {
             title: "Requests",
@@ -118,13 +139,13 @@ export function screen(env: Environment): Screen {
             unit: "perSecond",
           },
           {
-            title: "Errors",
+            title: "Error rate",
             expr: `100 * ${ERROR_RATIO}`,
             unit: "percent",
             limit: 100 * env.cutover.rollback.apiErrorRatio.threshold,
           },
           {
-            title: "Answers take",
+            title: "Response time",
             expr: `max by (proxy) (haproxy_backend_response_time_average_seconds{proxy!~".*_unchecked"})`,
             by: "proxy",
             unit: "seconds",
@@ -135,24 +156,24 @@ export function screen(env: Environment): Screen {
         title: "Data",
         panels: [
           {
-            title: "Lag of the continuous backup",
+            title: "Backup lag",
             expr: "max(gvfx_backup_lag_seconds)",
             unit: "seconds",
             limit: maxLag.seconds,
           },
           {
-            title: "Age of the newest backup",
+            title: "Backup age",
             expr: "max(gvfx_backup_age_seconds)",
             unit: "seconds",
             limit: lateAfter.seconds,
           },
           {
-            title: "Disk in use",
+            title: "Disk usage",
             expr: "max by (node) (nomad_client_host_disk_used_percent)",
             by: "node",
             unit: "percent",
           },
-          { title: "Databases", expr: "max(gvfx_postgres_bytes)", unit: "bytes" },
+          { title: "Database size", expr: "max(gvfx_postgres_bytes)", unit: "bytes" },
           {
             title: "Postgres connections",
             expr: "max(gvfx_postgres_connections)",
@@ -164,22 +185,22 @@ export function screen(env: Environment): Screen {
       {
         title: "Cluster",
         panels: [
-          { title: "Nodes that answer", expr: `max by (node) (up{job="nomad"})`, by: "node", unit: "yes" },
-          { title: "Servers that may be lost", expr: "max(nomad_nomad_autopilot_failure_tolerance)", unit: "count" },
+          { title: "Nodes up", expr: `max by (node) (up{job="nomad"})`, by: "node", unit: "yes" },
+          { title: "Nomad failure tolerance", expr: "max(nomad_nomad_autopilot_failure_tolerance)", unit: "count" },
           {
-            title: "Memory in use",
+            title: "Memory usage",
             expr: "100 * max by (node) (nomad_client_host_memory_used / nomad_client_host_memory_total)",
             by: "node",
             unit: "percent",
           },
           {
-            title: "CPU in use",
+            title: "CPU usage",
             expr: "100 - avg by (node) (nomad_client_host_cpu_idle)",
             by: "node",
             unit: "percent",
           },
           {
-            title: "Certificates end in",
+            title: "Certificates expire in",
             expr: "min by (node) (nomad_agent_tls_cert_expiration_seconds) / 86400",
             by: "node",
             unit: "days",

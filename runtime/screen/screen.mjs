@@ -1,259 +1,128 @@
-/** Draws what screen.json names, from Prometheus' own API, and marks in each graph what was done meanwhile. */
+/** The dashboard: queries Prometheus for what screen.json names, and fills the page. */
+import { formatDuration, formatTime } from "./format.mjs";
+import { drawGraph } from "./graph.mjs";
+import { judgeState } from "./state.mjs";
+import { findEvents, fitWindow, SCRAPE_SECONDS } from "./timeline.mjs";
 
 /** @typedef {import("../../constructs/metrics/screen").Screen} Screen */
-/** @typedef {import("../../constructs/metrics/screen").Panel} Panel */
-/** @typedef {import("../../constructs/metrics/screen").Mark} Mark */
-/** @typedef {{ metric: Record<string, string>, values: [number, string][] }} Line */
-/** @typedef {{ at: number, until?: number, still?: boolean, text: string }} Happening */
+/** @typedef {import("./timeline.mjs").TimeWindow} TimeWindow */
+/** @typedef { { state: string, labels: Record<string, string>, annotations: Record<string, string> }} Alert */
 
 /** @type {Readonly<Record<string, number>>} */
 const RANGES = { "1h": 3600, "6h": 21_600, "24h": 86_400, "7d": 604_800, "30d": 2_592_000 };
-const POINTS = 300;
-/** Prometheus gives 11,000 points of a line at most; a happening may be as short as a scrape. */
-const MOST_POINTS = 10_000;
-const SCRAPE = 15;
-const AGAIN_MS = 30_000;
-/** What one reads at three in the morning. */
-const MOST_HAPPENINGS = 12;
-const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8", "#9a7a00", "#c0492b", "#6b7688"];
+const GRAPH_POINTS = 300;
+/** Prometheus returns at most 11,000 points per series; an event may be as short as a scrape. */
+const EVENT_POINTS = 10_000;
+const MAX_EVENTS = 12;
+const REFRESH_MS = 30_000;
+/** Shorter than a refresh: a request that hangs must not leave an old state on the page. */
+const TIMEOUT_MS = 20_000;
 
-/** @param {string} path @returns {Promise<any>} */
-async function ask(path) {
-  const response = await fetch(`../api/v1/${path}`);
+/** @param {string} path @param {Record<string, string>} [parameters] @returns {Promise<any>} */
+async function request(path, parameters = {}) {
+  const response = await fetch(`../api/v1/${path}?${new URLSearchParams(parameters)}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
   const { status, data, error } = await response.json();
   if (status !== "success") throw new Error(error);
   return data;
 }
 
-/** @param {string} expr @param {{ from: number, to: number, step: number }} window @returns {Promise<Line[]>} */
-async function lines(expr, { from, to, step }) {
-  const asked = new URLSearchParams({ query: expr, start: String(from), end: String(to), step: String(step) });
-  return (await ask(`query_range?${asked}`)).result;
+/** @param {string} query @returns {Promise<import("./state.mjs").Sample[]>} */
+const queryInstant = async (query) => (await request("query", { query })).result;
+
+/** @param {string} query @param {TimeWindow} window @returns {Promise<import("./timeline.mjs").Series[]>} */
+const queryRange = async (query, { from, to, step }) => (await request("query_range", { query, start: String(from), end: String(to), step: String(step) })).result;
+
+/** @param {string} tag @param {string} className @param {(Node | string)[]} children @returns {HTMLElement} */
+function element(tag, className, ...children) {
+  const created = Object.assign(document.createElement(tag), { className });
+  created.append(...children);
+  return created;
 }
 
-/** @param {number} seconds */
-function span(seconds) {
-  const units = /** @type {const} */ ([["d", 86_400], ["h", 3600], ["m", 60], ["s", 1]]);
-  const first = units.findIndex(([, size]) => seconds >= size);
-  if (first < 0) return `${Math.round(seconds * 1000)} ms`;
-  const [unit, size] = units[first];
-  const rest = units[first + 1] ? Math.round((seconds % size) / units[first + 1][1]) : 0;
-  return `${Math.floor(seconds / size)} ${unit}${rest > 0 ? ` ${rest} ${units[first + 1][0]}` : ""}`;
+/** @param {string} id @param {(Node | string)[]} children */
+const fill = (id, ...children) => document.getElementById(id)?.replaceChildren(...children);
+
+/** @param {unknown} error @returns {HTMLElement} */
+const failure = (error) => element("li", "critical", `Unknown: the query to Prometheus failed (${error instanceof Error ? error.message : error}). `, element("code", "", "gvfx status"));
+
+async function showState() {
+  const results = await Promise.all(Object.entries(screen.state.queries).map(async ([name, query]) => [name, await queryInstant(query).catch(() => [])]));
+  const cards = judgeState(screen.state, Object.fromEntries(results));
+  fill("state", ...cards.map(({ title, level, value, detail }) => element("article", `card ${level}`, element("h2", "", title), element("span", "level", level), element("p", "value", value), element("p", "detail", detail))));
 }
 
-/** @param {number} at seconds since 1970 */
-const moment = (at) => new Date(at * 1000).toLocaleString(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+async function showAlerts() {
+  /** @type {Alert[]} */
+  const alerts = (await request("alerts")).alerts;
+  const items = alerts.filter(({ state }) => state === "firing").map(({ labels, annotations: { summary, help } }) => element("li", labels.severity, `${summary}. `, element("code", "", help)));
+  fill("alerts", ...(items.length > 0 ? items : [element("li", "", "None in Prometheus. For all health checks, run ", element("code", "", "gvfx status"))]));
+}
 
-/** Under a graph: the time, or the day where there are many. @param {unknown} _ @param {number[]} times */
-const ticks = (_, times) => {
-  const days = (times.at(-1) ?? 0) - (times[0] ?? 0) > 86_400;
-  return times.map((at) => new Date(at * 1000).toLocaleString(undefined, days ? { month: "short", day: "numeric" } : { hour: "2-digit", minute: "2-digit", hourCycle: "h23" }));
-};
-
-/** @type {Readonly<Record<Panel["unit"], (value: number) => string>>} */
-const WRITTEN = {
-  seconds: span,
-  days: (value) => `${Math.round(value)} d`,
-  bytes: (value) => (value < 2 ** 30 ? `${Math.round(value / 2 ** 20)} MiB` : `${(value / 2 ** 30).toFixed(1)} GiB`),
-  percent: (value) => `${value.toFixed(value < 10 ? 1 : 0)} %`,
-  perSecond: (value) => `${value.toFixed(value < 10 ? 1 : 0)}/s`,
-  count: (value) => String(Math.round(value)),
-  yes: (value) => (value > 0 ? "yes" : "no"),
-};
-
-/** @param {Mark} mark @param {{ from: number, to: number, step: number }} window @returns {Promise<Happening[]>} */
-async function happeningsOf({ what, expr, by, when }, window) {
-  return (await lines(expr, window)).flatMap(({ metric, values }) => {
-    const text = `${what} ${metric[by] ?? ""}`.trim();
-    /** @type {Happening[]} */
-    const found = [];
-    values.forEach(([at, value], index) => {
-      const before = values[index - 1];
-      if (when === "missing") {
-        if (before && at - before[0] > 2 * window.step) found.push({ at: before[0], until: at, text });
-        return;
-      }
-      if (when === "changes") {
-        if (before && before[1] !== value) found.push({ at, text });
-        return;
-      }
-      const last = found.at(-1);
-      if (last?.until !== undefined && at - last.until <= 2 * window.step) last.until = at;
-      // What was there before the window began did not happen in it.
-      else if (at > window.from + window.step) found.push({ at, until: at, text });
-    });
-    if (when === "appears") return found.map(({ at }) => ({ at, text }));
-    return found.map((one) => ({ ...one, still: when === "lasts" && window.to - (one.until ?? 0) <= 2 * window.step }));
+/** @param {readonly import("./timeline.mjs").TimelineEvent[]} events oldest first @param {TimeWindow} window */
+function showEvents(events, { to, step }) {
+  const items = events.slice(-MAX_EVENTS).reverse().map(({ at, until, ongoing, text }) => {
+    const duration = until === undefined ? "" : ongoing ? ` (${formatDuration(to - at)}, ongoing)` : ` (${formatDuration(Math.max(until - at, step))})`;
+    return element("li", "", element("time", "", formatTime(at)), ` ${text}${duration}`);
   });
+  fill("events", ...(items.length > 0 ? items : [element("li", "", "None in this time range.")]));
 }
 
-/** @param {readonly Happening[]} happenings @param {{ to: number, step: number }} window */
-function listed(happenings, { to, step }) {
-  const newest = happenings.slice(-MOST_HAPPENINGS).reverse();
-  const items = newest.map(({ at, until, still, text }) => {
-    const item = document.createElement("li");
-    const time = document.createElement("time");
-    time.textContent = moment(at);
-    item.append(time, ` ${text}${until === undefined ? "" : still ? `, for ${span(to - at)} and still` : `, for ${span(Math.max(until - at, step))}`}`);
-    return item;
-  });
-  if (items.length === 0) {
-    const item = document.createElement("li");
-    item.textContent = "Nothing.";
-    items.push(item);
-  }
-  document.getElementById("happened")?.replaceChildren(...items);
+/** @param {number} range seconds */
+async function showHistory(range) {
+  const now = Date.now() / 1000;
+  const whole = fitWindow({ now, range, points: EVENT_POINTS });
+  const [[first], ...found] = await Promise.all([
+    queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_SECONDS}s])`),
+    ...screen.marks.map(async (mark) => findEvents(mark, await queryRange(mark.expr, whole), whole)),
+  ]);
+  const events = found.flat().sort((a, b) => a.at - b.at);
+  const window = fitWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
+  const series = await Promise.all(places.map(({ panel }) => queryRange(panel.expr, window)));
+  // The operator chose another range meanwhile.
+  if (range !== RANGES[selectedRange()]) return;
+  showEvents(events, whole);
+  fill("period", first ? `Data from ${formatTime(window.from)} to ${formatTime(window.to)}` : "No data in this time range");
+  places.forEach(({ panel, place }, index) => drawGraph(panel, series[index], events, window, place));
 }
 
-async function now() {
-  const place = document.getElementById("now");
-  /** @type {{ state: string, labels: Record<string, string>, annotations: Record<string, string> }[]} */
-  const alerts = (await ask("alerts")).alerts;
-  const firing = alerts.filter(({ state }) => state === "firing");
-  const told = firing.map(({ annotations: { summary, help } }) => {
-    const line = document.createElement("p");
-    line.className = "bad";
-    const command = document.createElement("code");
-    command.textContent = help;
-    line.append(`${summary}. `, command);
-    return line;
-  });
-  if (told.length === 0) {
-    const line = document.createElement("p");
-    line.className = "well";
-    line.textContent = "No alert by what is measured here. The whole state: gvfx status";
-    told.push(line);
-  }
-  place?.replaceChildren(...told);
+/** @param {unknown} error @param {number} range seconds */
+function clearHistory(error, range) {
+  fill("events", failure(error));
+  fill("period");
+  const window = fitWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
+  for (const { panel, place } of places) drawGraph(panel, [], [], window, place);
 }
 
-/**
- * @param {Panel} panel @param {readonly Line[]} found @param {readonly Happening[]} happenings
- * @param {{ from: number, to: number, step: number }} window @param {HTMLElement} place
- */
-function draw({ title, by, unit, limit }, found, happenings, { from, to, step }, place) {
-  const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step);
-  const sorted = [...found].sort((a, b) => (a.metric[by ?? ""] ?? "").localeCompare(b.metric[by ?? ""] ?? ""));
-  const rows = sorted.map(({ values }) => {
-    const at = new Map(values.map(([time, value]) => [time, Number(value)]));
-    return times.map((time) => at.get(time) ?? null);
-  });
-  const written = WRITTEN[unit];
-  /** @type {[string, number][]} */
-  const newest = sorted.flatMap(({ metric }, index) => (rows[index].at(-1) == null ? [] : [[metric[by ?? ""] ?? "", /** @type {number} */ (rows[index].at(-1))]]));
-  const now = unit === "yes" ? newest.flatMap(([name, one]) => (one > 0 ? [name] : [])).join(", ") : newest.length > 0 ? written(Math.max(...newest.map(([, one]) => one))) : "";
-  place.previousElementSibling?.replaceChildren(title, ...(now ? [`: ${now}`] : []));
-  const style = getComputedStyle(document.documentElement);
-  const axis = { stroke: style.getPropertyValue("--quiet"), grid: { stroke: style.getPropertyValue("--line"), width: 1 } };
-  const value = (/** @type {unknown} */ _, /** @type {number | null} */ one) => (one === null ? "–" : written(one));
-  const writtenAll = (/** @type {unknown} */ _, /** @type {number[]} */ all) => all.map(written);
-  const stepped = unit === "yes" ? uPlot.paths.stepped?.({ align: 1 }) : undefined;
-  const lineOf = (/** @type {Line} */ { metric }, /** @type {number} */ index) => ({
-    label: by ? metric[by] : "now",
-    stroke: COLOURS[index % COLOURS.length],
-    width: 1.5,
-    value,
-    ...(stepped ? { paths: stepped } : {}),
-  });
-  const options = {
-    width: place.clientWidth,
-    height: 180,
-    cursor: { sync: { key: "time" } },
-    scales: { y: { range: rangeOf(unit) } },
-    axes: [{ ...axis, values: ticks }, { ...axis, size: 76, ...(stepped ? { splits: () => [0, 1] } : {}), values: writtenAll }],
-    series: [{}, ...sorted.map(lineOf)],
-    hooks: {
-      draw: [
-        (/** @type {any} */ graph) => {
-          const { ctx, bbox } = graph;
-          ctx.save();
-          ctx.lineWidth = devicePixelRatio;
-          ctx.strokeStyle = style.getPropertyValue("--quiet");
-          ctx.setLineDash([2, 4]);
-          for (const { at } of happenings) stroke(ctx, graph.valToPos(at, "x", true), bbox.top, 0, bbox.height);
-          if (limit !== undefined && limit <= graph.scales.y.max) {
-            ctx.strokeStyle = style.getPropertyValue("--bad");
-            ctx.setLineDash([8, 4]);
-            stroke(ctx, bbox.left, graph.valToPos(limit, "y", true), bbox.width, 0);
-          }
-          ctx.restore();
-        },
-      ],
-    },
-  };
-  place.replaceChildren();
-  if (sorted.length > 0) new uPlot(options, [times, ...rows], place);
-  else place.append(Object.assign(document.createElement("p"), { className: "nothing", textContent: "nothing was measured" }));
-}
+/** @returns {string} a key of RANGES */
+const selectedRange = () => (Object.hasOwn(RANGES, location.hash.slice(1)) ? location.hash.slice(1) : "6h");
 
-/** From zero: what is small must not look like much. @param {Panel["unit"]} unit @returns {uPlot.Range.Function} */
-const rangeOf = (unit) => (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]);
-
-/** @param {CanvasRenderingContext2D} ctx @param {number} x @param {number} y @param {number} right @param {number} down */
-function stroke(ctx, x, y, right, down) {
-  ctx.beginPath();
-  ctx.moveTo(x, y);
-  ctx.lineTo(x + right, y + down);
-  ctx.stroke();
-}
-
-/** @param {Screen} screen @returns {{ panel: Panel, place: HTMLElement }[]} */
-function laidOut({ sections }) {
-  const all = document.getElementById("sections");
-  return sections.flatMap(({ title, panels }) => {
-    const heading = Object.assign(document.createElement("h2"), { textContent: title });
-    const grid = Object.assign(document.createElement("div"), { className: "panels" });
-    all?.append(heading, grid);
-    return panels.map((panel) => {
-      const card = Object.assign(document.createElement("article"), { className: "panel" });
-      const place = document.createElement("div");
-      card.append(Object.assign(document.createElement("h3"), { textContent: panel.title }), place);
-      grid.append(card);
-      return { panel, place };
-    });
-  });
-}
-
-/** @param {Screen} screen @param {readonly { panel: Panel, place: HTMLElement }[]} places */
-async function refresh(screen, places) {
-  const chosen = location.hash.slice(1) in RANGES ? location.hash.slice(1) : "6h";
-  document.getElementById("ranges")?.replaceChildren(
-    ...Object.keys(RANGES).map((name) => {
-      const link = Object.assign(document.createElement("a"), { href: `#${name}`, textContent: name });
-      if (name === chosen) link.setAttribute("aria-current", "true");
-      return link;
-    }),
-  );
-  const windowOf = (/** @type {number} */ points) => {
-    const step = Math.max(SCRAPE, Math.ceil(RANGES[chosen] / points / SCRAPE) * SCRAPE);
-    const to = Math.floor(Date.now() / 1000 / step) * step;
-    return { from: to - Math.floor(RANGES[chosen] / step) * step, to, step };
-  };
-  const fine = windowOf(MOST_POINTS);
-  const [happened] = await Promise.all([Promise.all(screen.marks.map((mark) => happeningsOf(mark, fine))), now()]);
-  const happenings = happened.flat().sort((a, b) => a.at - b.at);
-  listed(happenings, fine);
-  const window = windowOf(POINTS);
-  await Promise.all(places.map(async ({ panel, place }) => draw(panel, await lines(panel.expr, window), happenings, window, place)));
+async function refresh() {
+  const selected = selectedRange();
+  fill("ranges", ...Object.keys(RANGES).map((name) => Object.assign(element("a", "", name), { href: `#${name}`, ariaCurrent: String(name === selected) })));
+  await Promise.all([showState(), showAlerts().catch((error) => fill("alerts", failure(error))), showHistory(RANGES[selected]).catch((error) => clearHistory(error, RANGES[selected]))]);
+  document.querySelector("main")?.setAttribute("aria-busy", "false");
 }
 
 /** @type {Screen} */
 const screen = await (await fetch("screen.json")).json();
-const title = `tv-goldviewfx, ${screen.environment}`;
-document.title = title;
-document.getElementById("environment")?.replaceChildren(title);
-const places = laidOut(screen);
-const again = () =>
-  refresh(screen, places).catch((/** @type {Error} */ error) => {
-    const line = Object.assign(document.createElement("p"), { className: "bad", textContent: `Prometheus does not answer: ${error.message}` });
-    document.getElementById("now")?.replaceChildren(line);
+document.title = `tv-goldviewfx, ${screen.environment}`;
+fill("environment", document.title);
+const sections = /** @type {HTMLElement} */ (document.getElementById("sections"));
+const places = screen.sections.flatMap(({ title, panels }) => {
+  const grid = element("div", "panels");
+  sections.append(element("h2", "", title), grid);
+  return panels.map((panel) => {
+    const place = element("div", "");
+    grid.append(element("article", "panel", element("h3", "", panel.title), place));
+    return { panel, place };
   });
-addEventListener("hashchange", again);
+});
+addEventListener("hashchange", refresh);
 let width = 0;
-// Of the height too, which each drawing changes. The first time it tells at once.
+// Fires once at the start, and again whenever drawing changes the height, which needs no refresh.
 new ResizeObserver(([{ contentRect }]) => {
   if (contentRect.width === width) return;
   width = contentRect.width;
-  void again();
-}).observe(/** @type {HTMLElement} */ (document.getElementById("sections")));
-setInterval(again, AGAIN_MS);
+  void refresh();
+}).observe(sections);
+setInterval(refresh, REFRESH_MS);

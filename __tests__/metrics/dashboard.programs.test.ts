@@ -1,0 +1,102 @@
+/** The dashboard and its screenshot in Chromium, against a double of Prometheus. */
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { extname } from "node:path";
+import { screenSources } from "../../constructs/metrics/job";
+import { screen } from "../../constructs/metrics/screen";
+import { captureDashboard } from "../../scripts/build/screenshot/capture";
+import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { environment } from "../jobs/worked-example";
+import { describeUnless } from "../systems/terraform/terraform";
+
+const definition = screen(environment);
+const { queries, nodes } = definition.state;
+const TYPES: Readonly<Record<string, string>> = { ".html": "text/html", ".css": "text/css" };
+const HISTORY_SECONDS = 600;
+const sample = (value: number, metric = {}): object => ({ metric, value: [0, String(value)] });
+
+let current: Record<string, object[]>;
+let mode: "up" | "empty" | "failing";
+let graphSpans: number[];
+let address: string;
+
+function respond({ pathname, searchParams }: URL): object {
+  const query = searchParams.get("query") ?? "";
+  const [start, end] = ["start", "end"].map((name) => Number(searchParams.get(name)));
+  if (pathname.endsWith("/alerts")) return { alerts: [] };
+  if (mode === "empty") return { result: [] };
+  if (pathname.endsWith("/query")) return { result: current[query] ?? [sample(Date.now() / 1000 - HISTORY_SECONDS)] };
+  if (definition.marks.some(({ expr }) => expr === query)) return { result: [] };
+  graphSpans.push(end - start);
+  return { result: [{ metric: {}, values: [[end, "1"]] }] };
+}
+
+const server = createServer((request, response) => {
+  const url = new URL(request.url!, "http://localhost");
+  const name = url.pathname.replace("/user/", "") || "index.html";
+  const file = screenSources()[name];
+  if (file) response.setHeader("content-type", TYPES[extname(name)] ?? "text/javascript").end(readFileSync(file));
+  else if (name === "screen.json") response.end(JSON.stringify(definition));
+  else if (mode === "failing") request.socket.destroy();
+  else response.end(JSON.stringify({ status: "success", data: respond(url) }));
+});
+
+beforeAll(async () => {
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
+afterAll(() => void server.close());
+beforeEach(() => {
+  mode = "up";
+  graphSpans = [];
+  current = {
+    [queries.owner]: [sample(1, { worker_owner: "nomad" })],
+    [queries.worker]: [sample(1, { node: nodes[0] })],
+    [queries.nodes]: nodes.map((node) => sample(1, { node })),
+    [queries.backupLag]: [sample(2)],
+  };
+});
+
+test.each([
+  ["failing", "no-lab"],
+  ["empty", "no-history"],
+] as const)("no screenshot is taken while Prometheus is %s", async (given, id) => {
+  mode = given;
+  await expect(captureDashboard(address)).rejects.toMatchObject({ id, message: expect.stringContaining("\nFix: ") });
+});
+
+describeUnless(CHROMIUM ? undefined : "Chromium is not installed", "in Chromium", () => {
+  test("the page leads with the state, fits its graphs to the data, and turns unknown when Prometheus fails", async () => {
+    const browser = await launchChromium();
+    try {
+      const page = await browser.newPage();
+      await page.goto(`${address}/user/`);
+      await page.waitForSelector('main[aria-busy="false"]');
+      const headings = await page.locator("h2").allTextContents();
+      expect(headings.slice(0, 5)).toEqual(["Worker", "Nodes", "Backup lag", "Active alerts", "Events"]);
+      expect(await page.locator(".level").allTextContents()).toEqual(["healthy", "healthy", "healthy"]);
+      expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
+      expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
+
+      mode = "failing";
+      await page.getByRole("link", { name: "1h" }).click();
+      for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
+        await page.waitForSelector(place);
+      expect(await page.locator(".level").allTextContents()).toEqual(["unknown", "unknown", "unknown"]);
+      expect(await page.locator("canvas").count()).toBe(0);
+    } finally {
+      await browser.close();
+    }
+  });
+
+  test("the screenshot is a PNG, 1280 pixels wide", async () => {
+    const png = await captureDashboard(address);
+    expect([png.toString("ascii", 1, 4), png.readUInt32BE(16)]).toEqual(["PNG", 1280]);
+  });
+
+  test("no screenshot is taken of an unknown state", async () => {
+    current[queries.backupLag] = [];
+    await expect(captureDashboard(address)).rejects.toMatchObject({ id: "no-data", data: { unknown: ["Backup lag"] } });
+  });
+});

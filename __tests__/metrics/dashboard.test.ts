@@ -1,0 +1,99 @@
+/** The dashboard's logic: current state, time axis and events. */
+import { screen, type Mark } from "../../constructs/metrics/screen";
+import { formatDuration, formatTicks } from "../../runtime/screen/format.mjs";
+import { judgeState, type Sample } from "../../runtime/screen/state.mjs";
+import { findEvents, fitWindow, type Series } from "../../runtime/screen/timeline.mjs";
+import { environment } from "../jobs/worked-example";
+
+const { state } = screen(environment);
+const sample = (value: number, metric: Record<string, string> = {}): Sample => ({ metric, value: [0, String(value)] });
+const byNode = (values: Record<string, number>): Sample[] =>
+  Object.entries(values).map(([node, value]) => sample(value, { node }));
+
+describe("current state", () => {
+  test("without data, every card is unknown", () => {
+    expect(judgeState(state, {}).map(({ title, level }) => [title, level])).toEqual([
+      ["Worker", "unknown"],
+      ["Nodes", "unknown"],
+      ["Backup lag", "unknown"],
+    ]);
+  });
+
+  test.each<[owners: string[], active: Record<string, number>, level: string, value: string]>([
+    [["nomad"], { a: 0, b: 1 }, "healthy", "Running on b"],
+    [["nomad"], { a: 1, b: 1 }, "critical", "Running on a and b"],
+    [["nomad"], { a: 0 }, "critical", "Not running"],
+    [["nomad"], {}, "unknown", "No data"],
+    [["legacy"], { a: 0 }, "unknown", "Assigned to legacy"],
+    [["legacy"], { a: 1 }, "warning", "Running on a"],
+    [["nobody"], { a: 0 }, "warning", "Trading is halted"],
+    [["unknown"], { a: 0 }, "unknown", "No data"],
+    [[], { a: 1 }, "unknown", "Running on a"],
+    [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
+  ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
+    const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
+    expect(judgeState(state, { owner, worker: byNode(active) })[0]).toMatchObject({ level, value });
+  });
+
+  test.each<[up: Record<string, number>, level: string, value: string]>([
+    [{ "server-1": 1, "server-2": 1, witness: 1 }, "healthy", "3 of 3 up"],
+    [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
+    [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
+  ])("nodes %j are %s", (up, level, value) => {
+    expect(judgeState(state, { nodes: byNode(up) })[1]).toMatchObject({ level, value });
+  });
+
+  test.each([
+    [0, "healthy"],
+    [state.maxLagSeconds, "healthy"],
+    [state.maxLagSeconds + 1, "critical"],
+    [NaN, "unknown"],
+  ])("a backup lag of %d s is %s", (lag, level) => {
+    expect(judgeState(state, { backupLag: [sample(lag)] })[2].level).toBe(level);
+  });
+});
+
+describe("time axis", () => {
+  const now = 1_800_000_007;
+  test.each<[range: number, dataAge: number | undefined, length: number, step: number]>([
+    [21_600, 600, 600, 15],
+    [2_592_000, 600, 600, 15],
+    [21_600, 86_400, 21_600, 75],
+    [21_600, undefined, 21_600, 75],
+    [21_600, 5, 60, 15],
+    // The browser's clock is behind.
+    [21_600, -30, 60, 15],
+  ])("a range of %d s with %s s of data spans %d s", (range, dataAge, length, step) => {
+    const window = fitWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
+    expect([window.to - window.from, window.step]).toEqual([length, step]);
+    expect(now - window.to).toBe(now % step);
+  });
+
+  test.each([15, 60, 3600, 86_400])("ticks %d s apart have different labels", (spacing) => {
+    expect(new Set(formatTicks([0, 1, 2, 3].map((index) => now + index * spacing))).size).toBe(4);
+  });
+});
+
+test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]]>([
+  ["changes", { 0: 1, 15: 1, 30: 2 }, [{ at: 30 }]],
+  ["appears", { 0: 1, 15: 1, 30: 1, 45: 1, 150: 1 }, [{ at: 150 }]],
+  ["missing", { 0: 1, 15: 1, 120: 1 }, [{ at: 15, until: 120, ongoing: false }]],
+  [
+    "lasts",
+    { 0: 1, 15: 1, 285: 1, 300: 1 },
+    [
+      { at: 0, until: 15, ongoing: false },
+      { at: 285, until: 300, ongoing: true },
+    ],
+  ],
+])("events of a series that %s", (when, samples, events) => {
+  const values: Series["values"] = Object.entries(samples).map(([at, value]) => [Number(at), String(value)]);
+  const mark = { what: "Seen on", expr: "", by: "node", when };
+  expect(findEvents(mark, [{ metric: { node: "a" }, values }], { from: 0, to: 300, step: 15 })).toMatchObject(
+    events.map((event) => ({ ...event, text: "Seen on a" })),
+  );
+});
+
+test("durations carry over when they are rounded", () => {
+  expect([0, 0.25, 59.7, 119.7, 3725].map(formatDuration)).toEqual(["0 s", "250 ms", "1 min", "2 min", "1 h 2 min"]);
+});

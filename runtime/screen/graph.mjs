@@ -1,0 +1,95 @@
+/** Draws one panel with uPlot. */
+import { FORMATS, formatTicks } from "./format.mjs";
+
+/** @typedef {import("../../constructs/metrics/screen").Panel} Panel */
+/** @typedef {import("./timeline.mjs").Series} Series */
+
+const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8", "#9a7a00", "#c0492b", "#6b7688"];
+
+/**
+ * @param {Panel} panel @param {readonly Series[]} found @param {readonly import("./timeline.mjs").TimelineEvent[]} events
+ * @param {import("./timeline.mjs").TimeWindow} window @param {HTMLElement} place follows the panel's heading
+ */
+export function drawGraph({ title, by, unit, limit }, found, events, { from, to, step }, place) {
+  const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step);
+  const nameOf = (/** @type {Series} */ { metric }) => (by ? (metric[by] ?? "") : "value");
+  const sorted = [...found].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const names = sorted.map(nameOf);
+  const rows = sorted.map(({ values }) => {
+    const at = new Map(values.map(([time, value]) => [time, Number(value)]));
+    // A ratio without requests is NaN.
+    return times.map((time) => at.get(time) ?? NaN).map((value) => (Number.isFinite(value) ? value : null));
+  });
+  place.previousElementSibling?.replaceChildren(`${title}: ${formatLatest(unit, names, rows)}`);
+  place.replaceChildren();
+  if (sorted.length === 0) {
+    place.append(Object.assign(document.createElement("p"), { className: "nothing", textContent: "No data" }));
+    return;
+  }
+  const format = FORMATS[unit];
+  const style = getComputedStyle(document.documentElement);
+  const axis = { stroke: style.getPropertyValue("--quiet"), grid: { stroke: style.getPropertyValue("--line"), width: 1 } };
+  const stepped = unit === "yes" ? uPlot.paths.stepped?.({ align: 1 }) : undefined;
+  /** @param {uPlot} graph */
+  const drawMarks = (graph) => {
+    const { ctx, bbox } = graph;
+    ctx.save();
+    ctx.lineWidth = devicePixelRatio;
+    ctx.strokeStyle = style.getPropertyValue("--quiet");
+    ctx.setLineDash([2, 4]);
+    for (const { at } of events) if (at >= from && at <= to) stroke(ctx, graph.valToPos(at, "x", true), bbox.top, 0, bbox.height);
+    if (limit !== undefined && limit <= (graph.scales.y.max ?? 0)) {
+      ctx.strokeStyle = style.getPropertyValue("--critical");
+      ctx.setLineDash([8, 4]);
+      stroke(ctx, bbox.left, graph.valToPos(limit, "y", true), bbox.width, 0);
+    }
+    ctx.restore();
+  };
+  /** @type {uPlot.Options} */
+  const options = {
+    width: place.clientWidth,
+    height: 160,
+    cursor: { sync: { key: "time" } },
+    // From zero, so that a small change does not look large.
+    scales: { y: { range: (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]) } },
+    axes: [
+      { ...axis, size: 30, space: 70, values: (_, ticks) => formatTicks(ticks) },
+      {
+        ...axis,
+        size: 76,
+        ...(stepped ? { splits: () => [0, 1] } : {}),
+        // Rounding gives neighbouring ticks the same label.
+        values: (_, ticks) => ticks.map((tick) => (unit === "count" && !Number.isInteger(tick) ? "" : format(tick))),
+      },
+    ],
+    series: [
+      {},
+      ...names.map((label, index) => ({
+        label,
+        stroke: COLOURS[index % COLOURS.length],
+        width: 1.5,
+        points: { show: false },
+        value: (/** @type {uPlot} */ _, /** @type {number | null} */ value) => (value === null ? "" : format(value)),
+        ...(stepped ? { paths: stepped } : {}),
+      })),
+    ],
+    hooks: { draw: [drawMarks] },
+  };
+  new uPlot(options, [times, ...rows], place);
+}
+
+/** @param {Panel["unit"]} unit @param {readonly string[]} names @param {readonly (number | null)[][]} rows @returns {string} the worst of the newest values */
+export function formatLatest(unit, names, rows) {
+  const latest = rows.flatMap((row) => row.at(-1) ?? []);
+  if (latest.length === 0) return "unknown";
+  if (unit === "yes") return names.filter((_, index) => rows[index].at(-1)).join(", ") || "none";
+  return FORMATS[unit](unit === "days" ? Math.min(...latest) : Math.max(...latest));
+}
+
+/** @param {CanvasRenderingContext2D} ctx @param {number} x @param {number} y @param {number} right @param {number} down */
+function stroke(ctx, x, y, right, down) {
+  ctx.beginPath();
+  ctx.moveTo(x, y);
+  ctx.lineTo(x + right, y + down);
+  ctx.stroke();
+}

@@ -1,0 +1,59 @@
+/** Judges the current state. Missing data is unknown, never healthy. */
+import { formatDuration } from "./format.mjs";
+
+/** @typedef {import("../../constructs/metrics/screen").CurrentState} CurrentState */
+/** @typedef { { metric: Record<string, string>, value: [number, string] }} Sample */
+/** @typedef { { title: string, level: "healthy" | "warning" | "critical" | "unknown", value: string, detail: string }} Card */
+/** @typedef {Omit<Card, "title">} Judgement */
+
+/**
+ * @param {CurrentState} state
+ * @param {Partial<Record<keyof CurrentState["queries"], readonly Sample[]>>} results of the state's queries
+ * @returns {Card[]}
+ */
+export function judgeState(state, { owner = [], worker = [], nodes = [], backupLag = [] }) {
+  return [
+    { title: "Worker", ...judgeWorker(owner, worker) },
+    { title: "Nodes", ...judgeNodes(state.nodes, nodes) },
+    { title: "Backup lag", ...judgeBackupLag(state.maxLagSeconds, backupLag) },
+  ];
+}
+
+/** @param {readonly Sample[]} owners @param {readonly Sample[]} workers @returns {Judgement} */
+function judgeWorker(owners, workers) {
+  const owner = owners.length === 1 ? owners[0].metric.worker_owner : "unknown";
+  const detail = `Owner: ${owner}`;
+  const active = workers.filter(({ value }) => Number(value[1]) > 0).map(({ metric }) => metric.node ?? "an unknown node");
+  if (active.length > 0) {
+    const value = `Running on ${active.sort().join(" and ")}`;
+    if (active.length > 1) return { level: "critical", value, detail: `${detail}. More than one worker is active` };
+    if (owner === "nomad") return { level: "healthy", value, detail };
+    if (owner === "unknown") return { level: "unknown", value, detail };
+    return { level: "warning", value, detail: `${detail}. Nomad's worker has not stopped yet` };
+  }
+  if (owner === "legacy") return { level: "unknown", value: "Assigned to legacy", detail: `${detail}. Its worker is not monitored here` };
+  if (owner === "nobody") return { level: "warning", value: "Trading is halted", detail };
+  if (owner === "nomad" && workers.length > 0) return { level: "critical", value: "Not running", detail };
+  return { level: "unknown", value: "No data", detail };
+}
+
+/** @param {readonly string[]} names @param {readonly Sample[]} samples @returns {Judgement} */
+function judgeNodes(names, samples) {
+  const states = names.map((name) => {
+    const sample = samples.find(({ metric }) => metric.node === name);
+    return sample === undefined ? "unknown" : Number(sample.value[1]) > 0 ? "up" : "down";
+  });
+  return {
+    level: states.includes("down") ? "critical" : states.includes("unknown") ? "unknown" : "healthy",
+    value: samples.length === 0 ? "No data" : `${states.filter((state) => state === "up").length} of ${names.length} up`,
+    detail: names.map((name, index) => `${name} ${states[index]}`).join(", "),
+  };
+}
+
+/** @param {number} limit seconds @param {readonly Sample[]} samples @returns {Judgement} */
+function judgeBackupLag(limit, samples) {
+  const lag = Number(samples[0]?.value[1]);
+  const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
+  if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };
+  return { level: lag > limit ? "critical" : "healthy", value: formatDuration(lag), detail };
+}

@@ -1,0 +1,24 @@
+/** `npm run screenshot`: writes the README's picture of the dashboard, from the running lab. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { loadEnvironment } from "../../../environments/load";
+import { labMachines, publishedAddress } from "../../systems/lab/machines";
+import { captureDashboard } from "./capture";
+
+const FILE = "docs/images/dashboard.png";
+
+async function writeScreenshot(): Promise<void> {
+  const env = loadEnvironment("lab");
+  const [address] = labMachines(env, env.lab!).flatMap(
+    (machine) => publishedAddress(machine, Number(env.metrics!.port)) ?? [],
+  );
+  const png = await captureDashboard(`http://${address}`);
+  mkdirSync(dirname(FILE), { recursive: true });
+  writeFileSync(FILE, png);
+  console.log(`wrote ${FILE} (${Math.round(png.length / 1000)} KB)`);
+}
+
+writeScreenshot().catch((error: Error) => {
+  console.error(`screenshot: ${error.message}`);
+  process.exitCode = 1;
+});
