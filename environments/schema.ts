@@ -32,13 +32,14 @@ import {
 import { tailnetSchema } from "./schema/tailnet";
 
 export const environmentSchema = z.strictObject({
+  /** Environment name. Default paths, the Nomad namespace and the tag prefix derive from it. */
   name: label("production"),
-  /** Refuse to destroy stateful and singleton resources (prevent_destroy). Off in the lab only. */
+  /** Sets `prevent_destroy` on stateful and singleton resources. Disable it only in a lab. */
   protect: z.boolean(),
-  /** Deploying an image without a digest is refused. May be off only where `protect` is. */
+  /** Refuses to deploy an image without a digest. Must be true while `protect` is. */
   requireImageDigests: z.boolean(),
   versions: versionsSchema,
-  /** The two nodes that run the app; each is also a Nomad server. */
+  /** The two app nodes. Each is a Nomad server and client. */
   nodes: withExample(
     z
       .array(appNodeSchema)
@@ -50,32 +51,43 @@ export const environmentSchema = z.strictObject({
   tailnet: tailnetSchema,
   nomad: nomadSchema,
   lease: leaseSchema,
-  /** Left out: any address will do, and nobody asks for it. */
+  /** Pins the public addresses used to reach the exchange. If omitted, the egress address is not checked. */
   egress: egressSchema.optional(),
   consul: consulSchema,
-  /** Left out: secrets are kept in Nomad Variables. */
+  /** Stores secrets in Vault. If omitted, they are in Nomad Variables. */
   vault: vaultSchema.optional(),
+  /** Image repository for `<key>`. */
   images: imagesSchema,
+  /** Tailnet port of `<key>`. */
   ports: portsSchema,
+  /** Number of `<key>` allocations. */
   replicas: replicasSchema,
-  /** Node of the RL service's copies, for its GPU (which its Docker engine must give to containers) or its memory. Left out: one on each. */
+  /**
+   * Pins the RL service to one app node, for its memory or GPU (which Docker must expose to containers). If
+   * omitted, replicas spread over both.
+   */
   rlServiceNode: label("server-2").optional(),
   rollout: rolloutSchema,
+  /** CPU and memory of each `<key>` allocation. */
   resources: resourcesSchema,
   markets: marketsSchema,
-  /** Binance's market data beside BingX's. Left out: none. Its pairs and intervals are the BINANCE_ keys of `tuning.worker`. */
+  /**
+   * Also ingests Binance market data; requires `legacy.retired`. The `BINANCE_*` keys of `tuning.worker`
+   * select pairs and intervals. If omitted, BingX only.
+   */
   binance: binanceSchema.optional(),
   coverage: coverageSchema,
+  /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,
   dataPlane: dataPlaneSchema,
-  /** Metrics of everything, their history on one screen, and alerts by them. Left out: each service has its own, and nobody keeps them. */
+  /** Enables Prometheus, the dashboard and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),
   backend: backendSchema,
   alerts: alertsSchema,
   legacy: legacySchema,
   dataMove: dataMoveSchema,
   cutover: cutoverSchema,
-  /** The machines themselves, where they are containers that LabStack makes. */
+  /** Creates the machines as local containers. Omit it for real machines. */
   lab: labSchema.optional(),
 });
 

@@ -3,6 +3,9 @@ import * as z from "zod";
 import { tailnetAddress } from "./fields";
 
 export const adoptionSchema = z.strictObject({
-  /** Tailnet addresses of the cluster's other clients. They keep their configuration and their access to the servers. */
+  /**
+   * Tailnet addresses of the cluster's other clients. They keep their configuration and their access to the
+   * servers.
+   */
   clients: z.array(tailnetAddress("100.64.0.14")),
 });

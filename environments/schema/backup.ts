@@ -3,40 +3,52 @@ import * as z from "zod";
 import { authoritySchema } from "./authority";
 import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
-const refused = (reason: string) => z.strictObject({ permitted: z.literal(false), reason: nonEmpty(reason) });
+const refused = (reason: string) =>
+  z.strictObject({
+    permitted: z.literal(false),
+    /** Why the snapshot is not permitted. */
+    reason: nonEmpty(reason),
+  });
 
 export const backupSchema = z.strictObject({
   /**
-   * Time between two runs that store the continuous backup and copy it to S3. Must divide an hour or a day.
-   * Losing both app nodes may cost this and the length of a run (docs/guides/backup.md).
+   * Time between runs that store the continuous backup and copy it to S3: 5m, 6m or 10m. The RPO for losing
+   * both app nodes is this plus one run (docs/guides/backup.md).
    */
   interval: duration("10m"),
   /**
-   * There is an alert when the newest backup is older than this.
-   * At least three times the interval, and at least twice the interval plus ten minutes.
-   * One failed run that the next makes good is then no alert.
+   * Alerts when the newest backup is older. At least twice `interval` plus 10m, so that one failed run does
+   * not alert.
    */
   lateAfter: duration("30m"),
-  /** Time between two base backups. A restore replays up to this much WAL. */
+  /** Time between base backups. A restore replays up to this much WAL. */
   baseEvery: duration("24h"),
-  /** How far back a point-in-time restore reaches. */
+  /** Point-in-time recovery window. At least `baseEvery`. */
   keepWal: duration("7d"),
-  /** WAL that the data node keeps for a stopped receiver (`max_slot_wal_keep_size`). Beyond it the WAL chain breaks, and a new base backup follows. */
+  /**
+   * WAL retained for a stopped receiver (`max_slot_wal_keep_size`). Beyond it, the WAL chain breaks and a new
+   * base backup is taken.
+   */
   maxSlotWal: size("4GiB"),
-  /** There is an alert when the newest recovery point of the continuous backup is older than this. */
+  /** Alerts when the newest recovery point of the continuous backup is older. */
   maxLag: duration("2m"),
-  /** How many of the newest backups are kept. Of older ones, one a day and one a week are kept. */
+  /** Base backups without a WAL stream to keep. Must cover a day at one per `interval`. */
   keepLast: count(144),
+  /** Daily base backups to keep. */
   keepDaily: count(14),
+  /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /** How long MinIO keeps a deleted object, in whole days. A slow backup still finds it, and the operator can undo a mistaken deletion. */
+  /** How long MinIO keeps deleted objects, in whole days, for slow backups and for undoing a deletion. */
   objectRetention: duration("30d"),
-  /** Time between two checks of the repository. Each reads a part of its data. */
+  /** Time between repository integrity checks. Each reads part of the data. */
   checkEvery: duration("24h"),
-  /** A second copy at any address that speaks S3. Its keys are the secrets BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY. */
+  /**
+   * Off-site copy in S3-compatible storage. Requires the secrets `BACKUP_S3_KEY_ID` and
+   * `BACKUP_S3_SECRET_KEY`. If omitted, there is no off-site copy.
+   */
   s3: z
     .strictObject({
-      /** As restic writes it: `s3:host[:port]/bucket[/path]`. The host may have `http://` or `https://` before it; the default is HTTPS. */
+      /** restic repository: `s3:[http(s)://]host[:port]/bucket[/path]`. HTTPS by default. */
       repository: withExample(
         z.string().regex(
           // restic reads whatever begins with "s3:http" as a URL.
@@ -45,22 +57,32 @@ export const backupSchema = z.strictObject({
         ),
         "s3:https://s3.example.com/gvfx-backups/production",
       ),
+      /** Region of the bucket. */
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
     })
     .optional(),
-  /** Receives a request after each successful run: expect one per interval. When requests stop, its alarm depends on nothing here. */
+  /** Dead man's switch, requested after each successful run. If omitted, no heartbeat is sent. */
   deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx-backup", "BACKUP_DEAD_MAN_URL").optional(),
-  /** Snapshots of the clusters below, beside Nomad's, which every backup holds. */
   clusterSnapshots: z.strictObject({
-    /** Needs the secret CONSUL_SNAPSHOT_TOKEN, a token that may write Consul's ACLs: Consul gives its snapshot to no other token. */
     consul: z.discriminatedUnion("permitted", [
-      z.strictObject({ permitted: z.literal(true) }),
+      z.strictObject({
+        /**
+         * Adds a Consul snapshot to each backup, alongside Nomad's. Requires the secret `CONSUL_SNAPSHOT_TOKEN`, a
+         * token with ACL write access.
+         */
+        permitted: z.literal(true),
+      }),
       refused("its snapshot needs a token that could do anything"),
     ]),
-    /** Only for a Vault with integrated storage. `authority` is the CA of Vault's certificate, unless that is public. Left out: no snapshot of Vault. */
+    /** Vault snapshots, for integrated storage only. If omitted, none is taken. */
     vault: z
       .discriminatedUnion("permitted", [
-        z.strictObject({ permitted: z.literal(true), authority: authoritySchema.optional() }),
+        z.strictObject({
+          /** Adds a Vault snapshot to each backup. */
+          permitted: z.literal(true),
+          /** CA certificate of Vault (`file` only in a lab). Omit it for a public CA. */
+          authority: authoritySchema.optional(),
+        }),
         refused("Vault's storage is Consul's"),
       ])
       .optional(),

@@ -18,29 +18,32 @@ import {
 /** A program that nodes run, at an exact version. */
 const program = (name: string, version: string) =>
   z.strictObject({
+    /** Exact version to install. */
     version: semver(version),
-    /** Where a node without it downloads the zip archive. */
+    /** URL of the zip archive. The default follows `version`. */
     url: url(`https://releases.hashicorp.com/${name}/${version}/${name}_${version}_linux_amd64.zip`),
-    /** Checked before anything is unpacked. */
+    /** SHA-256 of the archive, verified before unpacking. */
     sha256: sha256(),
   });
 
 export const versionsSchema = z.strictObject({
   nomad: program("nomad", "2.0.5"),
   consul: program("consul", "1.21.4"),
-  /** Debian package version that the witness installs from Tailscale's own repository. */
+  /** Tailscale package version for a witness that Vultr creates. */
   tailscale: semver("1.90.6"),
 });
 
 export const sshSchema = z.strictObject({
+  /** SSH user. On a node: root, or a user with passwordless sudo. */
   user: nonEmpty("deploy"),
+  /** SSH port. */
   port: portNumber(22),
-  /** Where the operator reaches SSH when it is not the tailnet address, for example a port published on loopback. */
+  /** SSH address. If omitted, the tailnet address. */
   host: nonEmpty("127.0.0.1").optional(),
   /**
-   * Public host key. Pinned: no command connects to a node that answers with another.
-   * Left out in a lab only, whose stack makes the machines and their keys.
-   * Terraform's SSH compares only one of a node's keys: ECDSA before RSA before Ed25519.
+   * Pinned public host key. Terraform compares only one: ECDSA, else RSA, else Ed25519. Omit it in a lab and
+   * for a witness that Vultr creates.
+   * @default required
    */
   hostKey: withExample(
     z
@@ -54,102 +57,144 @@ export const sshSchema = z.strictObject({
 });
 
 export const appNodeSchema = z.strictObject({
+  /** Node name in Nomad and Consul. */
   name: label("server-1"),
-  /** Full name of the device in the tailnet, for its tags. */
+  /** Full tailnet device name, used to tag the node. */
   tailnetName: nonEmpty("server-1.example-tailnet.ts.net"),
+  /** Tailnet IPv4 address. */
   tailnetAddress: tailnetAddress("100.64.0.11"),
+  /** SSH login. */
   ssh: sshSchema,
-  /** Kept free for the Nomad server and the system: the scheduler never places work on it. */
-  reserved: z.strictObject({ cpuMhz: count(1000), memory: size("1GiB"), disk: size("10GiB") }),
+  reserved: z.strictObject({
+    /** CPU withheld from jobs for the Nomad server and the OS, in MHz. */
+    cpuMhz: count(1000),
+    /** Memory withheld from jobs. */
+    memory: size("1GiB"),
+    /** Disk space withheld from jobs. */
+    disk: size("10GiB"),
+  }),
   /**
-   * Folder on the node for the jobs' volumes: the data on one node, its backups on the other.
-   * A move of the data plane swaps them. Must be one file system, or restores cannot rename.
+   * Directory for host volumes: data on one node, backups on the other. Must be a single file system, because
+   * restores rename within it.
    */
   volumesRoot: nonEmpty("/srv/gvfx"),
 });
 
 export const witnessSchema = z.strictObject({
+  /** Node name of the third Nomad server, which runs no jobs. */
   name: label("witness"),
-  /** Address of a machine that exists already. Left out when Vultr makes the machine: the address is then read back. */
+  /** Tailnet address of an existing machine. Omit it only if Vultr creates the witness. */
   tailnetAddress: tailnetAddress("100.64.0.13").optional(),
-  /** Full device name of a machine that exists already, so that foundation tags it. Left out: its tags are left alone. */
+  /** Full device name of an existing machine, used to tag it. If omitted, its tags are unchanged. */
   tailnetName: nonEmpty("witness.example-tailnet.ts.net").optional(),
+  /** SSH login. */
   ssh: sshSchema,
 });
 
 export const vultrSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
+    /** Creates the witness as a Vultr instance. */
     enabled: z.literal(true),
+    /** Vultr plan id. */
     plan: withExample(z.string().regex(/^v[a-z0-9]+(-[a-z0-9]+)+$/, "must be a Vultr plan id"), "vc2-1c-2gb"),
+    /** Vultr region id. */
     region: label("fra"),
-    /** Name of the operating system exactly as Vultr lists it. */
+    /** Operating system, exactly as Vultr lists it. */
     os: nonEmpty("Debian 12 x64 (bookworm)"),
-    /** Public keys that may log in to the witness over the tailnet. */
+    /** Public keys that may log in over the tailnet. */
     sshAuthorizedKeys: z
       .array(nonEmpty("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFZ1WlR0c8o1b7dAqFqJ0mJxqS4wVt3nTn1y8yB2r5fT operator"))
       .min(1),
   }),
-  z.strictObject({ enabled: z.literal(false), reason: nonEmpty("the lab's witness is a container") }),
+  z.strictObject({
+    enabled: z.literal(false),
+    /** Why it is disabled. */
+    reason: nonEmpty("the lab's witness is a container"),
+  }),
 ]);
 
 export const nomadSchema = z.strictObject({
-  /** Literal address that the provider and the CLI use; a resource's address is unknown while it is replaced. */
+  /** HTTPS API address for the provider and the CLI. */
   address: url("https://100.64.0.11:4646", /^https$/),
+  /** Nomad region. */
   region: label("global"),
+  /** Nomad datacenter. */
   datacenter: label("dc1"),
+  /** Namespace of the platform's jobs and variables. */
   namespace: label("gvfx"),
-  /** Where the agents keep their state. */
+  /** Data directory of the agents. */
   dataDir: nonEmpty("/var/lib/nomad"),
+  /** Configuration directory of the agents. */
   configDir: nonEmpty("/etc/nomad.d"),
   /**
-   * A node counts as lost one to two of these plus `heartbeatGrace` after its last heartbeat.
-   * environments/singleton and docs/design/worker.md say how these times depend on each other and on the lease's.
+   * A node is marked down one to two of these, plus `heartbeatGrace`, after its last heartbeat. Constrained by
+   * the lease timings (docs/design/worker.md).
    */
   minHeartbeatTtl: duration("5s"),
-  /** Added to the heartbeat's TTL before a node counts as lost. */
+  /** Added to the heartbeat TTL before a node is marked down. */
   heartbeatGrace: duration("6s"),
-  /** TTL that a new leader gives every node. Longer than the 30 s that a client may wait after it was told that there is no leader. */
+  /**
+   * Heartbeat TTL after a leader election. Must exceed the 30s that a client may back off when there is no
+   * leader.
+   */
   failoverHeartbeatTtl: duration("31s"),
-  /** A silent peer is noticed within this and `rpcConnectionWriteTimeout` together. */
+  /** Time between RPC keepalives. */
   rpcKeepAliveInterval: duration("1s"),
+  /** RPC write timeout. An unresponsive peer is detected within this plus `rpcKeepAliveInterval`. */
   rpcConnectionWriteTimeout: duration("2s"),
-  /** Life of the certificate authority and of node certificates, and how long before the end a deploy renews them. */
+  /** Validity of Nomad's CA. Must exceed `certificateValidity`. */
   caValidity: duration("3650d"),
+  /** Validity of node certificates. */
   certificateValidity: duration("365d"),
+  /** A deploy renews certificates that expire within this time. */
   certificateRenewal: duration("60d"),
-  /** File that says which generation of the cluster's keys is in use. `gvfx rotate` writes it, from the first rotation on; commit it. Each environment has its own. */
+  /** Records the key generations in use. `gvfx rotate` writes it; commit it. */
   rotationFile: nonEmpty("environments/production.rotation.json"),
   /**
-   * PEM of the authority of Nomad's certificates, which is public. `gvfx authority` writes it after foundation's first deploy; commit it.
-   * With it, data-plane, app and cutover read no other stack's state, so planning them needs none of foundation's secrets.
+   * Nomad's public CA certificate. `gvfx authority` writes it; commit it. With it, the other stacks plan
+   * without reading foundation's state and its secrets.
    */
   authorityFile: nonEmpty("environments/production.ca.pem"),
-  /** Slowest synchronous write (99th percentile) that `doctor` and the cutover accept of a node's disk. Slower disks risk leader elections under load. Left out: 10ms. */
+  /**
+   * Highest p99 fsync latency that `gvfx doctor` and the cutover accept. Slower disks risk leader elections
+   * under load.
+   * @default "10ms"
+   */
   maxSyncLatency: duration("10ms").optional(),
-  /** Takes over the Nomad cluster that already runs on the nodes. Left out: foundation refuses such nodes. */
+  /** Adopts the Nomad cluster already running on the nodes. If omitted, foundation refuses such nodes. */
   adopt: adoptionSchema.optional(),
 });
 
 export const consulSchema = z.strictObject({
+  /** HTTP API address for the provider and the CLI. */
   address: url("https://100.64.0.21:8501"),
-  /** Tailnet addresses of the existing servers. A node with one of these addresses keeps its own agent and configuration. */
+  /** Tailnet addresses of the existing servers. A node listed here keeps its own agent and configuration. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
-  /** Nodes that already run a Consul client agent, which is used as it is. Left out: none. */
+  /**
+   * Nodes that already run a Consul client agent, which is left unchanged.
+   * @default []
+   */
   existingAgents: z.array(label("server-1")).optional(),
+  /** Datacenter of the existing cluster. */
   datacenter: label("dc1"),
-  /** DNS domain. A second environment on the same tailnet needs another one, since split DNS is by domain. */
+  /** DNS domain. Must differ between environments on one tailnet, because split DNS routes by domain. */
   domain: withExample(z.string().regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/), "consul"),
-  /** Whether ACLs are on in the existing servers, with default deny. */
+  /** Confirms that the servers enforce ACLs with default deny. Must be true. */
   aclsEnabled: z.boolean(),
-  /** PEM file on the nodes with the authority that signed the servers' certificates. */
+  /** Path on the nodes of the servers' CA certificate. Used when `address` is HTTPS. */
   caFile: nonEmpty("/etc/consul.d/ca.pem"),
-  /** File from which the nodes' agents read the base64 gossip key of the existing cluster, which is a secret. */
+  /** Path on the nodes of the cluster's base64 gossip key. */
   gossipKeyFile: nonEmpty("/etc/consul.d/gossip.key"),
-  /** Set when the servers demand a certificate of their clients, and hand it out by auto_encrypt. Left out when they demand none. */
+  /**
+   * Set it if the servers require client certificates and issue them with `auto_encrypt`.
+   * @default false
+   */
   autoEncrypt: z.boolean().optional(),
+  /** Configuration directory of the agents that foundation installs. */
   configDir: nonEmpty("/etc/consul.d"),
+  /** Data directory of those agents. */
   dataDir: nonEmpty("/var/lib/consul"),
-  /** Resolvers for every name outside the domain. */
+  /** Upstream DNS servers for names outside `domain`. */
   recursors: z.array(withExample(z.ipv4(), "100.100.100.100")).min(1),
 });
 
@@ -161,23 +206,29 @@ const vaultUrl = (example: string): z.ZodURL =>
   );
 
 export const vaultSchema = z.strictObject({
+  /** API address that the nodes use. */
   address: vaultUrl("https://100.64.0.21:8200"),
-  /** Where the operator reaches it when that is another address, for example a port published on loopback. */
+  /** API address that the operator uses. If omitted, `address`. */
   operatorAddress: vaultUrl("https://127.0.0.1:18200").optional(),
+  /** Tailnet addresses of the Vault servers. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
-  /** KV version 2 mount that holds the platform's secrets. */
+  /** KV version 2 mount for the platform's secrets. */
   kvMount: withExample(
     z.string().regex(/^\w[\w.-]*(\/\w[\w.-]*)*$/, "must be the path of a mount, without a leading or trailing slash"),
     "gvfx",
   ),
-  /** Use a KV version 2 mount that already exists; foundation then never creates, changes or removes it. Left out: foundation creates the mount, and deploy refuses one that it did not create. */
+  /**
+   * Uses an existing mount, which foundation never changes or removes. Otherwise foundation creates the mount,
+   * and deploy refuses one that it did not create.
+   * @default false
+   */
   existingKvMount: z.boolean().optional(),
-  /** Vault Enterprise or OpenBao namespace of the mount and the auth method. Left out: the root namespace. */
+  /** Vault Enterprise or OpenBao namespace. If omitted, the root namespace. */
   namespace: nonEmpty("admin/trading").optional(),
   /** Path of the JWT auth method for Nomad workloads. */
   authPath: label("jwt-nomad"),
-  /** PEM file on the nodes with the authority that signed Vault's certificate. */
+  /** Path on the nodes of Vault's CA certificate. If omitted, the system's CAs are used. */
   caFile: nonEmpty("/etc/nomad.d/vault-ca.pem").optional(),
-  /** Life of a task's Vault token between renewals. */
+  /** Renewal period of a task's Vault token. */
   tokenPeriod: duration("30m"),
 });

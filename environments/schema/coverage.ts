@@ -19,9 +19,9 @@ const silence = Object.fromEntries(FEED_NAMES.map((feed) => [feed, silenceOf(fee
 >;
 
 export const coverageSchema = z.strictObject({
-  /** Candles and funding rates, which the exchange still has and a backfill brings: every one of the last so long must be there. */
+  /** Window in which candles and funding rates must be complete. A backfill can fill gaps in them. */
   history: duration("30d"),
-  /** Candles of these intervals are asked for, and must be there without a gap. */
+  /** Candle intervals that must have no gaps. */
   intervals: withExample(
     z
       .array(interval("1m"))
@@ -29,8 +29,8 @@ export const coverageSchema = z.strictObject({
       .refine((all) => new Set(all).size === all.length, "names an interval twice"),
     ["1m", "1h"],
   ),
-  /** Of the other five feeds the exchange keeps no past: what was not taken then is gone. They are judged over the last so long, in which the worker must have run. */
+  /** Window checked for the other feeds, which cannot be backfilled. The worker must have run during it. */
   live: duration("15m"),
-  /** Longest time without a row, by feed; now counts as an end. For candles it is the time since the last whole one. */
+  /** Longest allowed gap in `<key>`, including the time since its last row. */
   maxSilence: z.strictObject(silence),
 });

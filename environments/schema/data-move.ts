@@ -10,50 +10,72 @@ const inCheckout = (example: string) =>
   );
 
 export const dataMoveSchema = z.strictObject({
-  /** Where the app's Convex functions and schema are taken from: an export carries neither. Left out: a data move needs `--app-source`. */
+  /**
+   * Source of the app's Convex functions and schema, which an export does not include. If omitted, a data move
+   * requires `--app-source`.
+   */
   app: z
     .discriminatedUnion("from", [
       z.strictObject({
+        /** Kind of source. `"folder"` is for a lab only. */
         from: z.literal("repository"),
-        /** What `git fetch` takes. */
+        /** Git URL of the app. */
         repository: nonEmpty("git@git.example.com:trading/tv-goldviewfx.git"),
-        /** The commit that runs on the legacy host: a branch would deploy different functions on different days. */
+        /** Full id of the commit that runs on the legacy host. */
         revision: withExample(
           z.string().regex(/^[0-9a-f]{40}$/, "must be a whole commit id, 40 lower-case hex digits"),
           "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
         ),
       }),
       /** Of this repository: for a lab, whose Convex runs nobody's code. */
-      z.strictObject({ from: z.literal("folder"), folder: inCheckout("lab/convex-app") }),
+      z.strictObject({
+        from: z.literal("folder"),
+        /** Directory in this repository. */
+        folder: inCheckout("lab/convex-app"),
+      }),
     ])
     .optional(),
-  /** CONVEX_URL that the legacy processes get. A name outlives a move of the data plane to the other node; the legacy host must resolve it. */
+  /**
+   * `CONVEX_URL` that legacy gets after the move. The legacy host must resolve it. A DNS name stays valid if
+   * the data node changes.
+   */
   convexUrl: url("http://gvfx-convex.service.consul:3210"),
-  /** Files of the legacy checkout that may set CONVEX_URL, the one that counts first. Bun reads .env.local for what backend/.env leaves out. */
+  /** Files in the legacy checkout that may set `CONVEX_URL`, highest precedence first. */
   envFiles: withExample(z.array(inCheckout("backend/.env")).min(1), ["backend/.env", ".env.local"]),
-  /** Free space that a move needs, here for the exports of both sides, and on the legacy host, whose Convex keeps its export too. */
+  /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
   room: size("20GiB"),
-  /** How long open orders may take to settle once the kill switch is on. Nothing is stopped before. */
+  /** Timeout for open orders to settle once the kill switch is on. Nothing is stopped until they have. */
   ordersWithin: duration("10m"),
-  /** From SIGTERM to SIGKILL. Longer than what a worker below its lease takes (lease.stopGrace, and some requests). */
+  /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
-  /** For how long nothing may change in legacy's Convex after its writers were stopped. Longer than the shortest scheduler interval of a writer that was overlooked. */
+  /**
+   * How long legacy's Convex must stay unchanged after its writers stop. To detect a missed writer, it must
+   * exceed that writer's shortest scheduler interval.
+   */
   quietFor: duration("75s"),
-  /** From the thaw until the worker must have begun a run in the new Convex: its interval, and what a run takes. */
+  /** Timeout for the restarted worker to begin a run in the new Convex. */
   writesWithin: duration("5m"),
-  /** Tables that must have rows after the move where they had before; the report names them. */
+  /** Tables that must not become empty in the move. The report lists them. */
   criticalTables: withExample(
     z.array(withExample(z.string().regex(/^[a-zA-Z][a-zA-Z0-9_]*$/, "must be the name of a Convex table"), "trades")),
     ["trades", "model_artifacts"],
   ),
-  /** The Postgres that legacy keeps trading or market data in. Left out, a move is refused while a TIMESCALE_ switch is on. */
+  /**
+   * Legacy's Postgres for trading or market data. If omitted, the move is refused while a `TIMESCALE_*` switch
+   * is on.
+   */
   timescale: z
     .strictObject({
-      /** As TIMESCALE_URL on the legacy host has them, so no other database is moved by mistake. */
+      /**
+       * Host in legacy's `TIMESCALE_URL`. Host, port and database must match it, so that no other database is
+       * moved.
+       */
       host: nonEmpty("127.0.0.1"),
+      /** Port in that URL. */
       port: portNumber(5432),
+      /** Database in that URL. */
       database: nonEmpty("goldviewfx"),
-      /** The app's TIMESCALE_SCHEMA. */
+      /** The app's `TIMESCALE_SCHEMA`. */
       schema: label("public"),
     })
     .optional(),

@@ -3,13 +3,19 @@ import * as z from "zod";
 import { tailnetAddress, url, withExample } from "./fields";
 
 export const egressSchema = z.strictObject({
-  /** Exit nodes of the tailnet by which the API and the worker leave, the first choice first; foundation makes one of "witness". Left out: each node's own way. */
+  /**
+   * Exit nodes for the API and the worker, in order of preference: tailnet addresses, or `"witness"`, which
+   * foundation configures. If omitted, nodes connect directly.
+   */
   exitNodes: z
     .array(withExample(z.union([z.literal("witness"), tailnetAddress("100.64.0.13")]), "witness"))
     .min(1)
     .optional(),
-  /** Public addresses by which the exchange knows the API key: behind any other no worker runs. */
+  /** Public addresses on the exchange API key's allowlist. No worker runs behind any other. */
   addresses: z.array(withExample(z.ipv4(), "198.51.100.7")).min(1),
-  /** Each answers a request with the address that it came from, and nothing else; an unknown address counts only when more of them report one than report a known one. They are asked six times a minute. */
+  /**
+   * URLs that return the caller's public address, queried six times a minute. An unlisted address counts only
+   * if more of them report one than a listed address.
+   */
   askedAt: z.array(url("https://api.ipify.org")).min(1),
 });

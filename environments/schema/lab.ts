@@ -32,57 +32,79 @@ const sources = (example: string) =>
 
 export const labSchema = z.strictObject({
   network: z.strictObject({
+    /** Docker network name. */
     name: label("gvfx-lab"),
-    /** Inside 100.64.0.0/10 when the network stands for a tailnet. Outside it when the lab has its own tailnet: there tailscaled drops nothing. */
+    /** A /24 inside 100.64.0.0/10, or outside it if `lab.tailnet` is set. */
     subnet: withExample(z.cidrv4().endsWith(".0/24", "must be a network of 256 addresses"), "100.127.0.0/24"),
   }),
-  /** What the machines run. The first three are built from lab/. */
   images: z.strictObject({
+    /** Image of the nodes. */
     node: image("gvfx-lab/node:lab"),
+    /** Image of the legacy host. */
     legacy: image("gvfx-lab/legacy:lab"),
+    /** Image of the exchange double. */
     exchange: image("gvfx-lab/exchange:lab"),
+    /** Consul server image. */
     consul: image("hashicorp/consul:1.21.4"),
+    /** OpenBao image, used as Vault. */
     openbao: image("openbao/openbao:2.7.2"),
+    /** Registry image. */
     registry: image("registry:3"),
   }),
-  /** The lab's own tailnet. Left out: the container network stands for it, and nothing is denied. */
+  /** Runs a real tailnet with headscale. If omitted, the Docker network replaces it and no policy is enforced. */
   tailnet: z
     .strictObject({
-      /** headscale, and what it lacks for a lab. */
+      /** headscale image. */
       control: image("gvfx-lab/control:lab"),
-      /** Joins the tailnet for machines that run one program and no system. */
+      /** Tailscale sidecar image for single-process machines. */
       member: image("tailscale/tailscale:stable"),
-      /** Address of the operator's device, through which this machine reaches the published ports. */
+      /** Address of the operator's device, which forwards the published ports. */
       operator: tailnetAddress("100.127.0.81"),
-      /** Address of a guest's device: on the tailnet, but neither an operator's nor a user's. */
+      /** Address of a device that is neither an operator's nor a user's. */
       guest: tailnetAddress("100.127.0.82"),
-      /** Address of an exit node that the tailnet had before the platform. */
+      /** Address of an existing exit node. */
       exit: tailnetAddress("100.127.0.14"),
     })
     .optional(),
-  /** Machines that already run Consul and Nomad, with nothing of the platform on them. Left out: the nodes are blank. */
+  /** Starts the machines with Consul and Nomad already running. If omitted, they start blank. */
   existing: z
     .strictObject({
-      /** Address of another Nomad client of that cluster. */
+      /** Address of an extra Nomad client. */
       client: tailnetAddress("100.127.0.15"),
       /** Address of the double of HashiCorp's release site. */
       releases: tailnetAddress("100.127.0.42"),
     })
     .optional(),
-  /** For each of the platform's images, the image that is copied to the lab's registry. */
+  /** Image pushed to the lab registry for `<key>`. */
   sources: sources("postgres:17-bookworm"),
-  /** The doubles of the exchange and of the receiver of alerts. */
   exchange: z.strictObject({
+    /** Address of the exchange and alert receiver doubles. */
     tailnetAddress: tailnetAddress("100.127.0.51"),
+    /** Port of the exchange double. */
     port: portNumber(8080),
+    /** Port of the alert receiver double. */
     alertsPort: portNumber(8081),
-    /** Its public address, which the lab's machines reach by a route. Left out: it has none. */
+    /** Simulated public address, routed inside the lab. If omitted, tailnet only. */
     publicAddress: withExample(z.ipv4(), "203.0.113.51").optional(),
   }),
-  /** A container that stands for a user's device. */
-  device: z.strictObject({ tailnetAddress: tailnetAddress("100.127.0.71") }),
-  /** Port of the legacy host's SSH server when it shares a node's address (legacy.host.node). @default 22 */
+  device: z.strictObject({
+    /** Address of a simulated user device. */
+    tailnetAddress: tailnetAddress("100.127.0.71"),
+  }),
+  /**
+   * SSH port of the legacy host when it shares a node's address.
+   * @default 22
+   */
   legacySshPort: portNumber(2222).optional(),
-  /** Ports published on 127.0.0.1, and nowhere else: the operator's way in. */
-  published: z.array(z.strictObject({ machine: label("server-1"), port: portNumber(4646), on: portNumber(14_646) })),
+  /** Ports published on 127.0.0.1 for the operator. */
+  published: z.array(
+    z.strictObject({
+      /** Machine name. */
+      machine: label("server-1"),
+      /** Port on that machine. */
+      port: portNumber(4646),
+      /** Port on 127.0.0.1. */
+      on: portNumber(14_646),
+    }),
+  ),
 });

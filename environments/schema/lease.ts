@@ -4,29 +4,39 @@ import { authoritySchema } from "./authority";
 import { duration, nonEmpty } from "./fields";
 
 export const leaseSchema = z.strictObject({
-  /** TTL of the Consul session; Consul ends it at twice that after the last renewal. */
+  /** Consul session TTL. Consul invalidates the session twice this long after the last renewal. */
   ttl: duration("10s"),
-  /** How long Consul withholds the lock after a session that ended without releasing it. */
+  /** How long Consul withholds the lock after a session is invalidated without releasing it. */
   lockDelay: duration("12s"),
-  /** Time between two renewals; in standby, between two looks at the lease. */
+  /** Time between renewals, or between lease checks in standby. */
   renewEvery: duration("1s"),
-  /** Time for one request, over all endpoints together. */
+  /** Timeout of one request, across all endpoints. */
   requestTimeout: duration("3s"),
-  /** The worker gets SIGTERM. This time and the next two count from sending the last successful renewal. */
+  /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfter: duration("8s"),
-  /** The worker and all that it started are killed. */
+  /** Time from that renewal until the worker and its children are killed. */
   killAfter: duration("9s"),
-  /** All of these processes must be seen dead. */
+  /** Time from that renewal by which they must be confirmed dead. */
   deadAfter: duration("10s"),
-  /** Time for the worker to end after an ordered stop. */
+  /** Time for the worker to exit on a planned stop. */
   stopGrace: duration("20s"),
-  /** Whether Consul's servers are asked when the node's own agent does not answer. The worker then outlives that agent. */
   fallback: z.discriminatedUnion("enabled", [
     z.strictObject({
+      /**
+       * Falls back to the Consul servers when the local agent does not respond, so that the worker survives an
+       * agent failure.
+       */
       enabled: z.literal(true),
-      /** Authority of the servers' certificates, if they speak https. It goes into the job, since a container cannot read the node's file. */
+      /**
+       * CA certificate of the Consul servers, embedded in the job (`file` only in a lab). Omit it only if
+       * `consul.address` is HTTP.
+       */
       authority: authoritySchema.optional(),
     }),
-    z.strictObject({ enabled: z.literal(false), reason: nonEmpty("the servers' API is closed to the nodes") }),
+    z.strictObject({
+      enabled: z.literal(false),
+      /** Why it is disabled. */
+      reason: nonEmpty("the servers' API is closed to the nodes"),
+    }),
   ]),
 });

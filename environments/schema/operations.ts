@@ -6,28 +6,32 @@ import { hostName } from "./host";
 
 export const backendSchema = z.discriminatedUnion("kind", [
   z.strictObject({
+    /** Where Terraform state is stored: local files or HCP Terraform. */
     kind: z.literal("local"),
-    /** Folder for the state files, relative to where Terraform runs. The states hold secrets: docs/decisions lists them. */
+    /** Directory of the state files, which contain secrets (docs/guides/state.md). */
     folder: nonEmpty(".gvfx/state"),
   }),
   z.strictObject({
     kind: z.literal("hcp"),
+    /** Host name of HCP Terraform or Terraform Enterprise. */
     hostname: hostName("app.terraform.io"),
+    /** Organization of the workspaces. */
     organization: nonEmpty("example-org"),
+    /** Project of the workspaces. */
     project: nonEmpty("tv-goldviewfx"),
-    /** Workspaces are named <prefix>-<stack>: by name, so one stack can read another's outputs. */
+    /** Workspaces are named `<prefix>-<stack>`. */
     workspacePrefix: label("gvfx-production"),
   }),
 ]);
 
 export const alertsSchema = z.strictObject({
-  /** Receives each alert, over TLS or inside the tailnet. `{ secret: "ALERT_URL" }` reads the URL from the secret store. */
+  /** Webhook for alerts: HTTPS, or HTTP to a tailnet address. `{ secret }` reads the URL from the secret store. */
   destination: urlOrSecret("https://alerts.example.com/hooks/gvfx", "ALERT_URL"),
-  /** Left out: chosen by the destination's host, and "json" for an unknown host. */
+  /** Payload format. If omitted, it is detected from the destination's host, falling back to `"json"`. */
   format: z.enum(["json", "slack", "discord", "telegram", "ntfy"]).optional(),
-  /** Receives the guardian's heartbeat, and raises the alarm when it stops. May be `{ secret: "DEAD_MAN_URL" }`. */
+  /** Dead man's switch for the guardian's heartbeat. If omitted, no heartbeat is sent. */
   deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx", "DEAD_MAN_URL").optional(),
-  /** How often the receiver expects a heartbeat. The guardian sends twice as many. */
+  /** Heartbeat period that the receiver expects. The guardian sends twice per period. */
   deadManInterval: duration("60s"),
 });
 
@@ -35,62 +39,88 @@ const command = (example: string) => nonEmpty(example);
 
 export const legacySchema = z.strictObject({
   host: z.strictObject({
-    /** Name of one of the app nodes, when legacy runs there. */
+    /** The app node that also runs legacy. Omit it if legacy has its own machine. */
     node: label("server-1").optional(),
+    /** Tailnet address of the legacy host. */
     tailnetAddress: tailnetAddress("100.64.0.31"),
+    /** SSH login of the user who runs the app. */
     ssh: sshSchema,
   }),
-  /** Where the hand-started processes listen. */
+  /** Port of legacy's `<key>`. */
   ports: z.strictObject({ frontend: portNumber(3000), api: portNumber(8787), rlService: portNumber(9101) }),
-  /** The app's checkout on the legacy host: absolute, or relative to the SSH user's home. */
+  /** Path of the app's checkout, absolute or relative to the SSH user's home. Commands run there. */
   checkout: nonEmpty("/home/trader/tv-goldviewfx"),
   pidFiles: z.strictObject({
+    /** PID file of the API, relative to the checkout. */
     api: nonEmpty(".pids/backend-api.pid"),
+    /** PID file of the worker. */
     worker: nonEmpty(".pids/backend-jobs.pid"),
+    /** Unused; accepted for compatibility. */
     rlService: nonEmpty(".pids/rl-service.pid"),
   }),
   commands: z.strictObject({
+    /** Starts the backend processes that are not running. Used only without `startApi`. */
     start: command("scripts/daemonize-backend.sh start"),
+    /** Unused; accepted for compatibility. */
     stop: command("scripts/daemonize-backend.sh stop"),
+    /** Unused; accepted for compatibility. */
     restart: command("scripts/daemonize-backend.sh restart"),
+    /** Unused; accepted for compatibility. */
     status: command("scripts/daemonize-backend.sh status"),
+    /** Starts only the worker. The default keeps it under the lease if the app's script does. */
     startWorker: command("scripts/start-worker.sh"),
+    /** Starts the frontend. */
     startFrontend: command("systemctl --user start gvfx-frontend"),
+    /** Stops the frontend. The default requires `lsof`. */
     stopFrontend: command("systemctl --user stop gvfx-frontend"),
-    /** @default SIGTERM to the process of the pid file, once its command line says that it is the worker */
+    /** Stops the worker. If omitted, the process in its PID file is verified and sent SIGTERM. */
     stopWorker: command("systemctl --user stop gvfx-worker").optional(),
-    /** @default `start`, after the worker was started: it leaves alone what runs */
+    /** Starts only the API. Without it, `start` runs after `startWorker`. */
     startApi: command("systemctl --user start gvfx-api").optional(),
-    /** @default SIGTERM to the process of the pid file, once its command line says that it is the API */
+    /** Stops the API. If omitted, the process in its PID file is verified and sent SIGTERM. */
     stopApi: command("systemctl --user stop gvfx-api").optional(),
-    /** Prints an admin key of legacy's Convex as its last line. @default the variable LEGACY_CONVEX_ADMIN_KEY is needed instead */
+    /** Prints an admin key for legacy's Convex as its last line. Without it, set `LEGACY_CONVEX_ADMIN_KEY`. */
     convexAdminKey: command("docker compose exec -T convex-backend ./generate_admin_key.sh").optional(),
   }),
+  /** URL of legacy's Convex. */
   convexUrl: url("http://100.64.0.31:3210"),
-  /** Legacy is gone for good: its lease token is withdrawn. Needs the evidence of a finished watch. */
+  /** Permanently retires legacy and revokes its lease token. Requires evidence of a completed watch. */
   retired: z.boolean(),
 });
 
 /** A roll-back trigger: more than `threshold` in `window`, judged only with at least `minimumSamples`. */
 const trigger = (threshold: number) =>
   z.strictObject({
+    /** Sliding window over which the trigger is evaluated. */
     window: duration("5m"),
+    /** The trigger fails above this count or ratio. */
     threshold: withExample(z.number().nonnegative(), threshold),
+    /** Samples required in the window for a verdict. */
     minimumSamples: count(5),
+    /** Verdict when too few samples contain data. */
     missingData: withExample(z.enum(["fail", "inconclusive"]), "inconclusive"),
   });
 
 export const cutoverSchema = z.strictObject({
+  /** How long the rollback triggers are watched after the cutover before legacy can be retired. */
   watch: duration("48h"),
-  /** Real requests through the gateways, all of which must be answered by one side. */
+  /** Requests sent through the gateways to verify a traffic switch. The target side must serve all of them. */
   trafficRequests: count(200),
-  /** How many times as long as the baseline's a request may take at the 95th percentile (gvfx perf). */
+  /** Highest accepted ratio of p95 latency to the baseline (`gvfx perf`). */
   perfAtMostRatio: withExample(z.number().positive(), 1.5),
+  /**
+   * On a failed trigger, `"advise"` only alerts. `"act"` also takes the worker and the traffic away from
+   * Nomad.
+   */
   guardianMode: withExample(z.enum(["advise", "act"]), "advise"),
   rollback: z.strictObject({
+    /** Rollback trigger: overlapping runs of the app's data source monitor, which indicate two workers. */
     duplicateIngestionRuns: trigger(1),
+    /** Rollback trigger: failed Convex writes that remain unresolved. */
     unresolvedConvexWriteFailures: trigger(5),
+    /** Rollback trigger: share of failed API probes through the gateway. */
     apiErrorRatio: trigger(0.05),
+    /** Rollback trigger: share of failed RL service probes through the gateway. */
     rlErrorRatio: trigger(0.2),
   }),
 });

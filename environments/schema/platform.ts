@@ -18,24 +18,38 @@ const repository = (example: string) =>
   );
 
 export const imagesSchema = z.strictObject({
+  /** Registry of the app's images. */
   registry: z.strictObject({
-    /** Host (and port) that nodes pull from. */
+    /** Registry `host[:port]` that the nodes pull from. */
     host: nonEmpty("registry.example.com"),
-    /** How the registry's credentials reach the nodes. `node-file`: a Docker config file that the operator places; `credential-helper`: a program on each node; `none`: an open registry. */
     credentials: z.discriminatedUnion("delivery", [
-      z.strictObject({ delivery: z.literal("node-file"), path: nonEmpty("/etc/nomad.d/registry.json") }),
-      z.strictObject({ delivery: z.literal("credential-helper"), helper: nonEmpty("ecr-login") }),
+      z.strictObject({
+        /** How nodes authenticate: a Docker config file, a credential helper, or not at all. */
+        delivery: z.literal("node-file"),
+        /** Docker config file that you place on each node. */
+        path: nonEmpty("/etc/nomad.d/registry.json"),
+      }),
+      z.strictObject({
+        delivery: z.literal("credential-helper"),
+        /** Docker credential helper installed on each node. */
+        helper: nonEmpty("ecr-login"),
+      }),
       z.strictObject({ delivery: z.literal("none") }),
     ]),
   }),
-  /** File with the digests, relative to the repository, when it is not the committed images.lock.json. One that is not there pins nothing. */
+  /**
+   * File of pinned digests. A missing file pins nothing.
+   * @default "images.lock.json"
+   */
   lockFile: nonEmpty(".gvfx/lab/images.lock.json").optional(),
+  /** Image repository for the API and the worker. Repositories have no tag or digest: `lockFile` pins them. */
   backend: repository("registry.example.com/tv-goldviewfx-backend"),
   frontend: repository("registry.example.com/tv-goldviewfx-frontend"),
   rlService: repository("registry.example.com/tv-goldviewfx-rl-service"),
   convex: repository("ghcr.io/get-convex/convex-backend"),
   postgres: repository("postgres"),
   minio: repository("pgsty/silo"),
+  /** Image repository for the MinIO client. */
   minioClient: repository("pgsty/silo"),
   haproxy: repository("haproxy"),
   restic: repository("restic/restic"),
@@ -50,17 +64,20 @@ export const portsSchema = z.strictObject({
   api: portNumber(DEFAULT_PORTS.api),
   rlService: portNumber(DEFAULT_PORTS.rlService),
   convex: portNumber(DEFAULT_PORTS.convex),
+  /** Tailnet port of Convex's HTTP actions. */
   convexSite: portNumber(DEFAULT_PORTS.convexSite),
   postgres: portNumber(DEFAULT_PORTS.postgres),
+  /** Tailnet port of MinIO. */
   objectstore: portNumber(DEFAULT_PORTS.objectstore),
 });
 
 const resources = (cpu: number, memory: string) =>
   z.strictObject({
-    /** Share of the node's CPU, in MHz: what the scheduler counts. */
+    /** CPU reservation, in MHz. */
     cpuMhz: count(cpu),
+    /** Memory reservation. Also the hard limit if `memoryMax` is not set. */
     memory: size(memory),
-    /** Hard limit, when a task may use memory that happens to be free. At least `memory`. */
+    /** Hard memory limit, at least `memory`. */
     memoryMax: size(memory).optional(),
   });
 
@@ -78,7 +95,10 @@ export const resourcesSchema = z.strictObject({
 
 /** How a new version replaces the old one. */
 export const rolloutSchema = z.strictObject({
-  /** How long an allocation may take until it is healthy, its image's pull included; one that takes longer fails the deployment, and the job goes back to the version before. */
+  /**
+   * Time for an allocation to become healthy, image pull included, before the deployment fails and reverts.
+   * Must exceed 30s. Stateful jobs get at least 5m.
+   */
   healthyDeadline: duration("5m"),
 });
 
@@ -101,21 +121,26 @@ const pairs = (example: string[]) =>
   );
 
 export const marketsSchema = z.strictObject({
+  /** Trading pairs of the gold section. */
   gold: pairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]),
+  /** Trading pairs of the crypto section. A pair belongs to one section only. */
   crypto: pairs(["BTC-USDT", "ETH-USDT"]),
-  /** Replaces the union of both sections for ingestion. */
+  /** Pairs to ingest from BingX. If omitted, those of both sections. */
   bingxOverride: pairs(["BTC-USDT"]).optional(),
 });
 
 export const binanceSchema = z.strictObject({
-  /** How often what the live data lacks is fetched, back to the first day; a run of which the last one is under way is left out. */
+  /**
+   * Time between backfills of missing data, back to the first day. Must divide an hour or a day. Runs never
+   * overlap.
+   */
   backfillEvery: duration("5m"),
 });
 
 export const metricsSchema = z.strictObject({
-  /** Of the screen, on the app node that does not hold the data. Operators reach it, and nobody else. */
+  /** Dashboard port on the app node without the data. Only operators can reach it. */
   port: portNumber(9090),
-  /** How long what was measured is kept. */
+  /** Metrics retention. */
   keep: duration("30d"),
 });
 
@@ -131,24 +156,30 @@ export const tuningSchema = z.strictObject({
 });
 
 export const dataPlaneSchema = z.strictObject({
-  /** The app node that holds every volume. */
+  /** The data node: the app node that holds the Postgres and MinIO volumes. */
   node: label("server-1"),
-  /** Turns off the guard against empty volumes, which usually mean the wrong disk. A first boot by gvfx deploy does not need it. Set it for one deploy: a first boot with cdktf alone, or to start again without data. */
+  /**
+   * Disables the guard against empty volumes, which usually indicate the wrong disk. Set it for one deploy
+   * only: a first boot without `gvfx deploy`, or to start over with no data.
+   */
   initializeEmptyVolumes: z.boolean(),
+  /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: label("tv-goldviewfx"),
   postgres: z.strictObject({
+    /** `max_connections`. Must cover all pools below, the API's twice during a canary. */
     maxConnections: count(100),
-    /** Connection pool of the Convex backend (its own default, 128, exceeds a stock Postgres). */
+    /** Convex's pool size. Its own default, 128, exceeds a stock Postgres. */
     convexPool: count(48),
-    /** TIMESCALE_POOL_MAX of each api allocation and of the worker. */
+    /** `TIMESCALE_POOL_MAX` of each API allocation and the worker. */
     appPool: count(4),
+    /** Connections budgeted for backups. */
     backupConnections: count(3),
-    /** Kept for the operator and for Postgres itself. */
+    /** Connections budgeted for the operator and Postgres itself. */
     reserve: count(10),
+    /** Postgres's `shared_buffers`. */
     sharedBuffers: size("512MiB"),
   }),
-  /** How long Postgres and MinIO may take to stop cleanly. */
+  /** Time for Postgres and MinIO to shut down cleanly. */
   killTimeout: duration("60s"),
-  /** Backups on the other app node. */
   backup: backupSchema,
 });

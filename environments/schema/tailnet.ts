@@ -18,42 +18,51 @@ const user = (example: string): z.ZodString =>
 
 export const tailnetSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
+    /** Manages the platform's tags, access rules and DNS in the tailnet. */
     enabled: z.literal(true),
-    /** As the admin console shows it; "-" with your own control server. */
+    /** Tailnet name, as in the admin console. `"-"` is the tailnet of the credentials; use it with headscale too. */
     name: nonEmpty("example.com"),
-    /** Address of your own control server (headscale); left out for Tailscale's service. */
+    /** URL of your headscale server. If omitted, Tailscale's control plane. */
     controlServer: url("https://headscale.example.com").optional(),
-    /** Prefix of every tag that this environment owns; another environment on the tailnet needs another. */
+    /** Prefix of this environment's tags and default groups. Must be unique on the tailnet. */
     tagPrefix: label("gvfx"),
-    /** Users of the app. They reach the frontend and the API, nothing else. */
+    /** Group of the app's users, who reach only the frontend and the API. */
     userGroup: withExample(
       z.string().regex(/^(group:[a-z0-9-]+|autogroup:member)$/, "must be a group"),
       "group:gvfx-users",
     ),
+    /** Logins in `userGroup`. If empty, the platform does not define the group. */
     userGroupMembers: z.array(user("user@example.com")),
-    /** Operators. They reach SSH, Nomad, Vault and Consul. */
+    /** Group of the operators, who reach SSH, Nomad, Consul and Vault. */
     operatorGroup: withExample(z.string().regex(/^group:[a-z0-9-]+$/, "must be a group"), "group:gvfx-operators"),
+    /** Logins in `operatorGroup`. */
     operators: z.array(user("operator@example.com")).min(1),
-    /** Tag of an existing exit node for the worker's traffic to exchanges; left out when nodes use their own way out. */
+    /** Tag of existing exit nodes. Omit it unless `egress.exitNodes` lists an address. */
     exitNodeTag: tag("tag:exit-frankfurt").optional(),
-    /** Tag that the OAuth client of the Tailscale provider carries, so it may apply our tags and create keys for them; left out when the provider uses an administrator's API key. */
+    /**
+     * Tag of the Tailscale provider's OAuth client, so that it can apply the platform's tags and create keys.
+     * Omit it with an administrator's API key.
+     */
     oauthClientTag: tag("tag:automation").optional(),
-    /** Tag of the ephemeral nodes that plan pull requests (docs/guides/review.md). They reach Nomad's API, and nothing else. Left out when there are none. */
+    /**
+     * Tag of the ephemeral nodes that plan pull requests (docs/guides/review.md). They reach only Nomad's API.
+     * If omitted, no such access is granted.
+     */
     reviewTag: tag("tag:review").optional(),
-    /** Tag of the Consul servers. Left out: the policy names them by address. */
+    /** Tag of the Consul servers. If omitted, the policy uses their addresses. */
     consulTag: tag("tag:consul").optional(),
-    /** Tag of the Vault servers. Left out: the policy names them by address. */
+    /** Tag of the Vault servers. If omitted, the policy uses their addresses. */
     vaultTag: tag("tag:vault").optional(),
-    /** Names for the platform's tags, which your policy may already define and use. Left out: each is derived from `tagPrefix`. */
+    /** Tag names, which your policy may already define. If omitted, they derive from `tagPrefix`. */
     tags: z
       .strictObject({
-        /** All three nodes. */
+        /** Tag of all three nodes. */
         server: tag("tag:nomad-server"),
-        /** The two nodes that run jobs. */
+        /** Tag of the two nodes that run jobs. */
         client: tag("tag:nomad-client"),
-        /** The nodes that serve the app. */
+        /** Tag of the nodes that serve the app. */
         app: tag("tag:gvfx-app"),
-        /** The data node. */
+        /** Tag of the data node. */
         db: tag("tag:gvfx-db"),
       })
       .refine(
@@ -61,11 +70,15 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
         "must name different tags (only client and app may be the same): one role would get the access of another",
       )
       .optional(),
-    /** How the policy names the legacy host: "tag", or "user" for a laptop that keeps its owner's identity. Left out: "tag". */
+    /**
+     * How the policy identifies the legacy host. Use `"user"` for a laptop that keeps its owner's identity.
+     * @default "tag"
+     */
     legacyIdentity: z.enum(["tag", "user"]).optional(),
   }),
   z.strictObject({
     enabled: z.literal(false),
+    /** Why it is disabled. */
     reason: nonEmpty("the lab's network is a container network in the same range"),
   }),
 ]);

@@ -36,20 +36,20 @@ export function contractsPage(env: Environment): string {
   return [
     "# Reference: contracts",
     "",
-    "What services, jobs and operators agree on, from `contracts/`, where each of it is written once. Values are those of the production example.",
+    "Names, ports, keys, secrets and variables that jobs share. Values are from the production example.",
     "",
     "## Jobs",
     "",
-    "| job | services in Consul | role, with Vault | host volume |",
+    "| job | Consul services | Vault role | host volume |",
     "|---|---|---|---|",
     ...Object.values(JOBS).map(
       (job) =>
         `| \`${job}\` | ${codes(servicesOf(job))} | ${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
     ),
     "",
-    "## What users and services call",
+    "## Endpoints",
     "",
-    "| name | port | |",
+    "| name | port | served by |",
     "|---|---|---|",
     ...GATEWAY_SERVICES.map(
       (service) =>
@@ -59,32 +59,32 @@ export function contractsPage(env: Environment): string {
     `| \`${serviceName("postgres")}.service.${env.consul.domain}\` | ${env.ports.postgres} | Postgres |`,
     `| \`${serviceName("objectstore")}.service.${env.consul.domain}\` | ${env.ports.objectstore} | MinIO |`,
     "",
-    `The cluster's own ports: ${Object.entries(CLUSTER_PORTS)
+    `Cluster ports: ${Object.entries(CLUSTER_PORTS)
       .map(([name, port]) => `${name} ${port}`)
       .join(", ")}.`,
     "",
-    "### Calls that change something",
+    "### Write requests",
     "",
-    `The gateway sends each once, and never again: ${GATEWAY_SERVICES.filter((service) => WRITES[service].length > 0)
-      .map((service) => `${WRITES[service].length} of ${serviceName(service)}`)
-      .join(", ")}. These it waits for longer:`,
+    `The gateway never retries a write request (${GATEWAY_SERVICES.filter((service) => WRITES[service].length > 0)
+      .map((service) => `${WRITES[service].length} routes of ${serviceName(service)}`)
+      .join(", ")}). These routes get a longer timeout:`,
     "",
-    "| service | call | up to | because |",
+    "| service | route | timeout | waits for |",
     "|---|---|---|---|",
     ...LONG_ROUTES.map(
       ({ service, method, path, timeout, why }) =>
         `| ${service} | \`${method} ${cell(path)}\` | ${timeout.toString()} | ${cell(why)} |`,
     ),
     "",
-    "## Keys in Consul",
+    "## Consul keys",
     "",
-    "| key | values | |",
+    "| key | values | meaning |",
     "|---|---|---|",
     `| \`${kv.workerOwner}\` | ${codes(WORKER_OWNERS)} | who may run the worker |`,
-    `| \`${kv.workerLease}\` | a session's lock | who does |`,
-    `| \`${kv.traffic}\` | ${codes(TRAFFIC_TARGETS)} | where the gateway sends users |`,
+    `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
+    `| \`${kv.traffic}\` | ${codes(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
     `| \`${kv.sections}\` | ${codes(SECTION_STATES)} | whether the section routes are open |`,
-    `| \`${kv.evidence}/…\` | a verdict | what a gate of the cutover rests on |`,
+    `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
     "",
     "## Nomad variables",
     "",
@@ -99,25 +99,25 @@ export function contractsPage(env: Environment): string {
     "",
     `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../guides/secrets.md).`,
     "",
-    "| secret | path | read by | comes from | |",
+    "| secret | path | read by | origin | purpose |",
     "|---|---|---|---|---|",
     ...SECRETS.map(
       ({ field, path, readers, origin, required, purpose }) =>
-        `| \`${field}\` | \`${path}\` | ${readers.join(", ") || "an operator"} | ${origin}${required ? "" : "; may be left out"} | ${cell(purpose)} |`,
+        `| \`${field}\` | \`${path}\` | ${readers.join(", ") || "an operator"} | ${origin}${required ? "" : ", optional"} | ${cell(purpose)} |`,
     ),
     "",
     "## The app's environment",
     "",
-    "Every key of the app's contract, and what each service is given here. A key that a service is not given has the app's own default.",
+    "Every environment variable in the app's contract, and its source for each service: a fixed value, a secret, a Nomad variable, or the app's default. An empty cell means that the service does not read it.",
     "",
-    `| key | kind | default | ${APP_SERVICES.join(" | ")} |`,
+    `| key | type | default | ${APP_SERVICES.join(" | ")} |`,
     `|---|---|---|${APP_SERVICES.map(() => "---|").join("")}`,
     ...ENV_CONTRACT.map(
       (entry) =>
         `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} | ${entry.default === null || entry.default === "" ? "" : `\`${cell(entry.default)}\``} | ${APP_SERVICES.map((service) => sourceText(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
     ),
     "",
-    "This page is made by `npm run docs`.",
+    "Generated from `contracts/` by `npm run docs`.",
     "",
   ].join("\n");
 }

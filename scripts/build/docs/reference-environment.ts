@@ -1,27 +1,31 @@
 /** docs/reference/environment.md: every field of an environment file, from the schema that validates it. */
 import { z } from "zod";
+import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
 import { valueAt } from "../../../environments/schema/paths";
-import { commentsOf, schemaComments, type Comments } from "./schema-comments";
+import { commentsOf, membersKey, schemaComments, type Comments } from "./schema-comments";
 
 export interface FieldRow {
-  /** "nomad.certificateRenewal", "nodes[].ssh.port"; of a variant "backend.folder (kind: local)". */
+  /** "nomad.certificateRenewal", "nodes[].ssh.port" */
   readonly path: string;
-  readonly takes: string;
-  readonly optional: boolean;
-  /** As JSON. */
-  readonly default: string | undefined;
-  readonly example: string | undefined;
-  readonly says: string | undefined;
+  /** "kind: hcp" for a field outside the default variant of its object, otherwise empty. */
+  readonly variant: string;
+  readonly type: string;
+  /** "required", "none", or a value as Markdown. */
+  readonly default: string;
+  /** The field's JSDoc. Empty if it has none. */
+  readonly description: string;
+  /** Generated sentences that follow the description. */
+  readonly notes: readonly string[];
 }
 
 /** A schema's definition, as zod 4 exposes it. */
 interface Def {
   readonly type: string;
   readonly innerType?: z.ZodType;
+  readonly defaultValue?: unknown;
   readonly element?: z.ZodType;
-  readonly valueType?: z.ZodType;
   readonly in?: z.ZodType;
   readonly options?: readonly z.ZodType[];
   readonly shape?: Readonly<Record<string, z.ZodType>>;
@@ -30,100 +34,110 @@ interface Def {
   readonly discriminator?: string;
 }
 
-const defOf = (schema: z.ZodType): Def => schema._zod.def as unknown as Def;
-
-/** Rows of every field that takes a value, in the order of the schema. */
-export function environmentRows(comments: Comments): FieldRow[] {
-  const rows: FieldRow[] = [];
-  const defaults = defaultsFor({});
-  const walk = (
-    schema: z.ZodType,
-    path: string,
-    variant: string,
-    optional: boolean,
-    says: string | undefined,
-  ): void => {
-    const def = defOf(schema);
-    switch (def.type) {
-      case "optional":
-      case "nullable":
-      case "default":
-      case "prefault":
-      case "readonly":
-        return walk(def.innerType!, path, variant, true, says);
-      case "object": {
-        const names = Object.keys(def.shape!);
-        const told = commentsOf(comments, names);
-        if (says !== undefined)
-          rows.push({ path: path + variant, takes: "a group", optional, default: undefined, example: undefined, says });
-        for (const name of names)
-          walk(def.shape![name], path === "" ? name : `${path}.${name}`, variant, false, told[name]);
-        return;
-      }
-      case "array":
-        if (defOf(def.element!).type === "object") {
-          rows.push({ path: path + variant, takes: "a list", optional, default: undefined, example: undefined, says });
-          return walk(def.element!, `${path}[]`, variant, false, undefined);
-        }
-        break;
-      case "union":
-        if (def.options!.some((option) => defOf(option).type === "object")) {
-          rows.push({
-            path: path + variant,
-            takes: "one of several forms",
-            optional,
-            default: undefined,
-            example: undefined,
-            says,
-          });
-          for (const option of def.options!) walk(option, path, variantOf(option, def.discriminator), false, undefined);
-          return;
-        }
-        break;
-      case "record":
-        if (defOf(def.valueType!).type === "object") {
-          rows.push({
-            path: path + variant,
-            takes: "a group by name",
-            optional,
-            default: undefined,
-            example: undefined,
-            says,
-          });
-          return walk(def.valueType!, `${path}.<name>`, variant, false, undefined);
-        }
-        break;
-      default:
-    }
-    const example = exampleOf(schema);
-    const value = valueAt(defaults, path.replaceAll("[]", ".0").split("."));
-    // Of a variant's own literal, only the default variant has the default.
-    const applies = value !== undefined && (def.type !== "literal" || def.values!.includes(value));
-    rows.push({
-      path: path + variant,
-      takes: typeText(schema),
-      optional,
-      default: applies ? JSON.stringify(value) : undefined,
-      example: example === undefined ? undefined : JSON.stringify(example),
-      says,
-    });
-  };
-  walk(environmentSchema, "", "", false, undefined);
-  return rows;
+interface Field {
+  readonly schema: z.ZodType;
+  readonly path: string;
+  readonly variant: string;
+  readonly comment?: string;
+  readonly fallback?: unknown;
+  readonly optional?: boolean;
+  /** Its comment is the enclosing object's template, which its example would not fit. */
+  readonly templated?: boolean;
 }
 
-function variantOf(option: z.ZodType, discriminator: string | undefined): string {
-  const { shape } = defOf(option);
-  if (!shape) return "";
-  if (discriminator === undefined) return ` (with ${Object.keys(shape).join(", ")})`;
-  return ` (${discriminator}: ${String(defOf(shape[discriminator]).values?.[0])})`;
+/** An object's comment that contains this describes each of its fields that has no comment. */
+const KEY = "<key>";
+const LONGEST_EXAMPLE = 40;
+const LEGACY_SCRIPT = "[built-in script](../../environments/schema/legacy-commands.ts)";
+
+const defOf = (schema: z.ZodType): Def => schema._zod.def as unknown as Def;
+const parentOf = (path: string): string => path.replace(/\.?[^.]*$/, "");
+
+/** A row for every field, in the order of the schema. An object that repeats an earlier one refers to it. */
+export function environmentRows(comments: Comments): FieldRow[] {
+  const listed = new Map<z.ZodType | string, string>();
+
+  const members = ({ schema, path, variant, comment, fallback }: Field): Field[] => {
+    const shape = defOf(schema).shape!;
+    const own = commentsOf(comments, Object.keys(shape));
+    return Object.entries(shape).map(([name, member]) => ({
+      schema: member,
+      path: path === "" ? name : `${path}.${name}`,
+      variant,
+      comment: own[name] ?? (comment?.includes(KEY) ? comment.replace(KEY, name) : undefined),
+      fallback: valueAt(fallback, [name]),
+      templated: !(name in own),
+    }));
+  };
+
+  const objectRows = (field: Field): FieldRow[] => {
+    const { schema, path, comment, fallback, optional } = field;
+    const complete = schema.safeParse(fallback).success;
+    const row = rowOf({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
+    // Siblings with the same fields differ only in their defaults, which one row can show if they are complete.
+    const key = complete ? `${parentOf(path)} ${membersKey(Object.keys(defOf(schema).shape!))}` : schema;
+    const first = listed.get(key);
+    if (first !== undefined) return [{ ...row, notes: [`Same fields as \`${first}\`.`] }];
+    listed.set(key, path);
+    const hasRow = optional || (comment !== undefined && !comment.includes(KEY));
+    return [...(hasRow ? [row] : []), ...members(field).flatMap(walk)];
+  };
+
+  const variantRows = (field: Field, discriminator: string, options: readonly z.ZodType[]): FieldRow[] => {
+    const values = options.map((option) => defOf(defOf(option).shape![discriminator]).values![0]);
+    const variants = options.map((schema, i) => {
+      const isDefault = values[i] === valueAt(field.fallback, [discriminator]);
+      return members({
+        ...field,
+        schema,
+        variant: isDefault ? field.variant : `${discriminator}: ${String(values[i])}`,
+      });
+    });
+    const isSelector = ({ path }: Field): boolean => path === `${field.path}.${discriminator}`;
+    const type = typeof values[0] === "boolean" ? "boolean" : values.map(code).join(", ");
+    return [
+      ...(field.optional ? [rowOf({ ...field, fallback: undefined }, "object")] : []),
+      rowOf({ ...variants[0].find(isSelector)!, variant: field.variant }, type),
+      ...variants.flat().flatMap((member) => (isSelector(member) ? [] : walk(member))),
+    ];
+  };
+
+  const walk = (field: Field): FieldRow[] => {
+    const { type, innerType, defaultValue, element, discriminator, options } = defOf(field.schema);
+    if (type === "optional") return walk({ ...field, schema: innerType!, optional: true });
+    if (type === "prefault") return walk({ ...field, schema: innerType!, fallback: field.fallback ?? defaultValue });
+    if (type === "object") return objectRows(field);
+    if (discriminator !== undefined) return variantRows(field, discriminator, options!);
+    if (element && defOf(element).type === "object") {
+      const item = { ...field, schema: element, path: `${field.path}[]`, fallback: valueAt(field.fallback, [0]) };
+      return [rowOf({ ...field, fallback: undefined, templated: true }, "list"), ...members(item).flatMap(walk)];
+    }
+    return [rowOf(field, typeText(field.schema))];
+  };
+
+  return members({ schema: environmentSchema, path: "", variant: "", fallback: defaultsFor({}) }).flatMap(walk);
+}
+
+/** `@default JSON` in a comment states a default that the field's reader applies; `@default required`, a cross-check. */
+function rowOf({ schema, path, variant, comment = "", fallback, optional, templated }: Field, type: string): FieldRow {
+  const [description, stated] = comment.split(/\s*@default /) as [string, string?];
+  const row = { path, variant, type, description };
+  if (stated !== undefined) return { ...row, default: stated === "required" ? stated : `\`${stated}\``, notes: [] };
+  if (fallback !== undefined)
+    return {
+      ...row,
+      default: path.startsWith("legacy.commands.") && code(fallback).length > 100 ? LEGACY_SCRIPT : code(fallback),
+      notes: optional ? [`The default applies only if \`${parentOf(path)}\` is omitted.`] : [],
+    };
+  const example = templated ? undefined : exampleOf(schema);
+  const shown = example !== undefined && JSON.stringify(example).length <= LONGEST_EXAMPLE;
+  return { ...row, default: optional ? "none" : "required", notes: shown ? [`Example: ${code(example)}.`] : [] };
 }
 
 function exampleOf(schema: z.ZodType): unknown {
   const meta = schema.meta() as { readonly example?: unknown } | undefined;
   if (meta?.example !== undefined) return meta.example;
-  const { innerType, element } = defOf(schema);
-  if (innerType) return exampleOf(innerType);
+  const { element } = defOf(schema);
   const one = element && exampleOf(element);
   return one === undefined ? undefined : [one];
 }
@@ -131,26 +145,25 @@ function exampleOf(schema: z.ZodType): unknown {
 function typeText(schema: z.ZodType): string {
   const def = defOf(schema);
   switch (def.type) {
-    case "pipe":
-      return typeText(def.in!);
-    case "string":
-      return "text";
-    case "number":
-      return "a number";
-    case "boolean":
-      return "true or false";
+    case "pipe": {
+      const { data } = schema.safeParse(exampleOf(schema));
+      if (data instanceof Duration) return "duration";
+      return data instanceof Size ? "size" : typeText(def.in!);
+    }
     case "literal":
-      return def.values!.map((value) => JSON.stringify(value)).join(" or ");
+      return JSON.stringify(def.values![0]);
     case "enum":
-      return Object.values(def.entries!)
-        .map((value) => JSON.stringify(value))
-        .join(", ");
+      return Object.values(def.entries!).map(code).join(", ");
     case "array":
-      return `a list of ${typeText(def.element!)}`;
+      return "list";
     case "record":
-      return `${typeText(def.valueType!)} by name`;
+      return "object";
+    case "object":
+      return Object.entries(def.shape!)
+        .map(([name, member]) => `\`{ ${name}: ${typeText(member)} }\``)
+        .join(", ");
     case "union":
-      return def.options!.map(typeText).join(", or ");
+      return def.options!.map(typeText).join(" or ");
     default:
       return def.type;
   }
@@ -160,43 +173,39 @@ export const ENVIRONMENT_PAGE = "docs/reference/environment.md";
 
 export function environmentPage(root: string): string {
   const rows = environmentRows(schemaComments(root));
-  const section = ({ path }: FieldRow): string => path.split(/[.[ ]/)[0];
+  const section = ({ path }: FieldRow): string => path.split(/[.[]/)[0];
   const sections = [...new Set(rows.map(section))];
   const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
   const table = (of: readonly FieldRow[]): string[] => [
-    "| field | takes | default | example | |",
-    "|---|---|---|---|---|",
+    "| field | type | default | description |",
+    "|---|---|---|---|",
     ...of.map((row) => {
-      const takes = cell(row.takes) + (row.optional ? "; may be left out" : "");
-      const example = row.default === undefined ? row.example : undefined;
-      return `| \`${row.path}\` | ${takes} | ${code(row.default)} | ${code(example)} | ${cell(row.says ?? "")} |`;
+      const field = `\`${row.path}\`${row.variant && ` (${row.variant})`}`;
+      const text = [row.description, ...row.notes].join(" ").replace(/\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
+      return `| ${[field, row.type, row.default, text].map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
     }),
   ];
   return [
     "# Reference: the environment file",
     "",
-    "Every field of an [environment file](../guides/environments.md), from the schema that validates it (`environments/schema/`).",
-    "A field with a default may be left out, and so may a group of such fields. `<name>` stands for that field's value.",
-    'For the name "production", `gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.',
-    'A field marked "may be left out" gets its default only when its whole group is left out.',
-    "Durations are written as `30s`, `5m` or `365d`, sizes as `512MiB`.",
-    "All errors are listed at once, each with path, reason and example.",
-    "Rules between fields are checked too (`environments/schema/cross-checks.ts`).",
+    "Every field of an [environment file](../guides/environments.md). Validation reports all errors at once, including conflicts between fields.",
+    "",
+    "- **required** fields must be set, unless an optional object that contains them is omitted. **none** marks an optional field without a default.",
+    '- In a default, `<name>` stands for that field\'s value. For the name "production", `gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.',
+    "- A field marked like (kind: hcp) belongs to that variant of its object. Unmarked fields belong to the default variant.",
+    '- A duration is a string such as `"30s"`, `"1h30m"` or `"365d"`. A size is a string such as `"512MiB"`.',
     "",
     ...table(rows.filter((row) => single.includes(section(row)))),
     ...sections
       .filter((name) => !single.includes(name))
       .flatMap((name) => ["", `## ${name}`, "", ...table(rows.filter((row) => section(row) === name))]),
     "",
-    "This page is made by `npm run docs`.",
+    "Generated from `environments/schema/` by `npm run docs`.",
     "",
   ].join("\n");
 }
 
-function code(text: string | undefined): string {
-  return text === undefined ? "" : `\`${cell(text)}\``;
-}
-
-function cell(text: string): string {
-  return text.replaceAll("|", "\\|").replace(/\s+/g, " ");
+/** JSON as inline code, with spaces at which a table cell can wrap. */
+function code(value: unknown): string {
+  return `\`${JSON.stringify(value).replaceAll(',"', ', "')}\``;
 }

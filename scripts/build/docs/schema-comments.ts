@@ -11,15 +11,16 @@ export function membersKey(names: readonly string[]): string {
   return [...names].sort().join(" ");
 }
 
-/** Those of an object with exactly these members, or else of the largest that has no other: a spread brings the rest. */
+/** Stands for a spread among the names of an object's members. */
+const SPREAD = "...";
+
+/** Those of the object with exactly these members, or else of one whose spread can supply the rest. */
 export function commentsOf(comments: Comments, names: readonly string[]): Readonly<Record<string, string>> {
-  const exact = comments.get(membersKey(names));
-  if (exact) return exact;
-  const parts = [...comments.keys()]
-    .map((key) => key.split(" "))
-    .filter((key) => key.every((one) => names.includes(one)));
-  const largest = parts.sort((a, b) => b.length - a.length).at(0);
-  return largest && largest.length > 1 ? comments.get(membersKey(largest))! : {};
+  const open = [...comments.keys()].find((key) => {
+    const members = key.split(" ");
+    return members.includes(SPREAD) && members.every((one) => one === SPREAD || names.includes(one));
+  });
+  return comments.get(membersKey(names)) ?? (open === undefined ? {} : comments.get(open)!);
 }
 
 /** @param root folder of the repository */
@@ -35,7 +36,8 @@ export function schemaComments(root: string): Comments {
       const members = properties
         .filter((member) => member.type === "ObjectProperty")
         .map((member) => ({ name: text.slice(member.key.start!, member.key.end!), comment: commentOf(member) }));
-      const key = membersKey(members.map(({ name }) => name));
+      const spread = properties.some(({ type }) => type === "SpreadElement") ? [SPREAD] : [];
+      const key = membersKey([...members.map(({ name }) => name), ...spread]);
       const said = members.flatMap(({ name, comment }) => (comment === undefined ? [] : [[name, comment] as const]));
       // Of two alike, the first that says something.
       if (said.length > 0 && !found.has(key)) found.set(key, Object.fromEntries(said));

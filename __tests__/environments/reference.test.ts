@@ -1,0 +1,44 @@
+import { join } from "node:path";
+import { environmentRows } from "../../scripts/build/docs/reference-environment";
+import { commentsOf, membersKey, schemaComments, type Comments } from "../../scripts/build/docs/schema-comments";
+
+const comments = schemaComments(join(__dirname, "..", ".."));
+const rows = environmentRows(comments);
+
+const incomplete = (from: Comments): string[] =>
+  environmentRows(from)
+    .filter((row) => !/\w.*\.$/.test(row.description) || !/^(required|none|`.+`|\[.+\))$/.test(row.default))
+    .map(({ path }) => path);
+
+test("every field has a description and a default", () => {
+  expect(rows.length).toBeGreaterThan(250);
+  expect(incomplete(comments)).toEqual([]);
+});
+
+test("a field without a comment is reported", () => {
+  const planted = new Map([...comments, [membersKey(["port", "keep"]), { port: "Dashboard port." }]]);
+  expect(incomplete(planted)).toEqual(["metrics.keep"]);
+});
+
+test("an object does not get the comments of another whose fields it contains", () => {
+  expect(commentsOf(comments, ["port", "keep", "other"])).toEqual({});
+});
+
+test("a field without a default value explains what omitting it does", () => {
+  const unexplained = rows.filter((row) => row.default === "none" && !/\bomit/i.test(row.description));
+  expect(unexplained.map(({ path }) => path)).toEqual([]);
+});
+
+test.each([
+  ["name", "string", "required"],
+  ["lease.ttl", "duration", '`"10s"`'],
+  ["nodes[].reserved.memory", "size", '`"1GiB"`'],
+  ["vultr.enabled", "boolean", "`false`"],
+  ["metrics", "object", "none"],
+  ["witness.ssh", "object", "required"],
+  ["images.prometheus", "string", '`"prom/prometheus"`'],
+  ["nomad.maxSyncLatency", "duration", '`"10ms"`'],
+  ["resources.gateway", "object", '`{"cpuMhz":200, "memory":"128MiB"}`'],
+])("%s has the type %s and the default %s", (path, type, value) => {
+  expect(rows.find((row) => row.path === path)).toMatchObject({ type, default: value });
+});
