@@ -8,16 +8,16 @@ export interface Write {
   readonly long?: string;
 }
 
-const ingest = "answers when the ingest is done";
-const learning = "answers when the model is trained or evaluated";
+const ingest = "ingestion";
+const learning = "training or evaluation";
 // An answer that the gateway cuts off invites the caller to send the order again.
-const orders = "waits for the exchange: its orders must not end in a gateway's timeout";
+const orders = "the exchange";
 
 export const API_WRITES: readonly Write[] = [
   { method: "POST", path: "/sync/tradingview", long: ingest },
-  { method: "POST", path: "/enrichment/run", long: "answers when every idea named is enriched, one after the other" },
+  { method: "POST", path: "/enrichment/run", long: "enrichment of each idea in turn" },
   { method: "PUT", path: "/agent/config" },
-  { method: "POST", path: "/agent/enable", long: `runs a whole trading pass; ${orders}` },
+  { method: "POST", path: "/agent/enable", long: `a full trading pass and ${orders}` },
   { method: "POST", path: "/agent/disable" },
   { method: "POST", path: "/agents/:agentId/start" },
   { method: "POST", path: "/agents/:agentId/pause" },
@@ -27,7 +27,7 @@ export const API_WRITES: readonly Write[] = [
   {
     method: "POST",
     path: "/agents/:agentId/runs/:runId/decisions",
-    long: `reads features, asks the model, then ${orders}`,
+    long: `features, inference and ${orders}`,
   },
   // It records metrics that the caller brings, and promotes or rolls back: no learning happens in it.
   { method: "POST", path: "/agents/:agentId/learning-updates" },
@@ -37,7 +37,7 @@ export const API_WRITES: readonly Write[] = [
   {
     method: "POST",
     path: "/agents/:agentId/evaluations/confirm-heal",
-    long: "backfills gaps, then evaluates, unless the app queues it",
+    long: "a backfill and an evaluation, unless queued",
   },
   { method: "POST", path: "/agents/:agentId/training", long: learning },
   { method: "PATCH", path: "/agents/:agentId/drift-alerts/:alertId" },
@@ -63,13 +63,13 @@ export const API_WRITES: readonly Write[] = [
   {
     method: "POST",
     path: "/ops/trading/reconcile",
-    long: "asks the exchange for every open execution, one after the other",
+    long: "one exchange query per open execution",
   },
   { method: "POST", path: "/ops/learning/run", long: learning },
   { method: "PUT", path: "/idea-reviews/:ideaId" },
   { method: "POST", path: "/idea-notes/:ideaId" },
   { method: "POST", path: "/news/ingest", long: ingest },
-  { method: "POST", path: "/idea-ocr/run", long: "answers when the text of every image in the batch is read" },
+  { method: "POST", path: "/idea-ocr/run", long: "OCR of the whole batch" },
   { method: "PUT", path: "/source-policies" },
   { method: "PATCH", path: "/data-sources/config" },
   { method: "POST", path: "/data-sources/backfill", long: ingest },
@@ -83,7 +83,7 @@ export const RL_SERVICE_WRITES: readonly Write[] = [
   // The app asks with a limit of 15 s (RL_SERVICE_TIMEOUT_MS).
   { method: "POST", path: "/inference" },
   { method: "POST", path: "/evaluations", long: learning },
-  { method: "POST", path: "/datasets/preview", long: "builds the whole dataset of a training or an evaluation" },
+  { method: "POST", path: "/datasets/preview", long: "a full dataset build" },
   { method: "POST", path: "/training/run", long: learning },
   { method: "POST", path: "/monitoring/drift" },
 ];

@@ -67,9 +67,9 @@ export const BACKUP_KEYS_KEPT = 5;
 /** Which of them an environment needs depends on its `alerts` section. */
 const ALERT_SECRETS: readonly Secret[] = Object.entries({
   ALERT_TOKEN: "bearer token for a JSON or ntfy alert destination",
-  ALERT_URL: "alerts.destination, where the URL contains a secret",
-  DEAD_MAN_URL: "alerts.deadManUrl, where the URL contains a secret",
-  BACKUP_DEAD_MAN_URL: "dataPlane.backup.deadManUrl, where the URL contains a secret",
+  ALERT_URL: "alerts.destination, if the URL contains a secret",
+  DEAD_MAN_URL: "alerts.deadManUrl, if the URL contains a secret",
+  BACKUP_DEAD_MAN_URL: "dataPlane.backup.deadManUrl, if the URL contains a secret",
 }).map(([field, purpose]) => ({
   field,
   path: "ops/alert",
@@ -87,7 +87,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.postgres],
     origin: "generated",
     required: true,
-    purpose: "superuser of Postgres",
+    purpose: "Postgres superuser",
   },
   {
     field: "BACKUP_DB_PASSWORD",
@@ -95,7 +95,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.postgres, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
-    purpose: "the role in Postgres that may copy the whole cluster, and nothing else",
+    purpose: "Postgres role limited to replication",
   },
   {
     field: "CONVEX_DB_PASSWORD",
@@ -103,7 +103,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.postgres, JOBS.convex],
     origin: "generated",
     required: true,
-    purpose: "Convex's role in Postgres",
+    purpose: "Convex's Postgres role",
   },
   {
     field: "APP_DB_PASSWORD",
@@ -111,7 +111,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.postgres, JOBS.binance, JOBS.binanceBackfill, JOBS.metrics],
     origin: "generated",
     required: true,
-    purpose: "the app's role in Postgres; part of TIMESCALE_URL",
+    purpose: "the app's Postgres role; part of TIMESCALE_URL",
   },
   {
     field: "MINIO_ROOT_USER",
@@ -119,7 +119,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore],
     origin: "generated",
     required: true,
-    purpose: "administrator of MinIO",
+    purpose: "MinIO administrator",
   },
   {
     field: "MINIO_ROOT_PASSWORD",
@@ -127,7 +127,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore],
     origin: "generated",
     required: true,
-    purpose: "administrator of MinIO",
+    purpose: "MinIO administrator",
   },
   {
     field: "AWS_ACCESS_KEY_ID",
@@ -135,7 +135,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore, JOBS.convex],
     origin: "generated",
     required: true,
-    purpose: "Convex's access key in MinIO, limited to its five buckets",
+    purpose: "Convex's MinIO access key, limited to its five buckets",
   },
   {
     field: "AWS_SECRET_ACCESS_KEY",
@@ -143,7 +143,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore, JOBS.convex],
     origin: "generated",
     required: true,
-    purpose: "Convex's secret key in MinIO",
+    purpose: "Convex's MinIO secret key",
   },
   {
     field: "BACKUP_STORE_KEY_ID",
@@ -151,7 +151,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
-    purpose: "the backup's access key in MinIO: reads the five buckets and their versions",
+    purpose: "the backup's MinIO access key: reads the five buckets and their versions",
   },
   {
     field: "BACKUP_STORE_SECRET",
@@ -159,7 +159,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
-    purpose: "the backup's secret key in MinIO",
+    purpose: "the backup's MinIO secret key",
   },
   {
     field: "INSTANCE_SECRET",
@@ -199,7 +199,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.backup],
     origin: "generated",
     required: true,
-    purpose: "encrypts backups; without it no backup can be read",
+    purpose: "encrypts backups; required to restore them",
   },
   {
     field: "BACKUP_S3_KEY_ID",
@@ -207,7 +207,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.backup],
     origin: "operator",
     required: false,
-    purpose: "access key of the backups' second copy (dataPlane.backup.s3)",
+    purpose: "access key for the off-site backup (dataPlane.backup.s3)",
   },
   {
     field: "BACKUP_S3_SECRET_KEY",
@@ -215,7 +215,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.backup],
     origin: "operator",
     required: false,
-    purpose: "secret key of the backups' second copy",
+    purpose: "secret key for the off-site backup",
   },
   {
     field: "CONSUL_SNAPSHOT_TOKEN",
@@ -223,7 +223,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
     readers: [JOBS.backup],
     origin: "operator",
     required: false,
-    purpose: "Consul token that may write ACLs, for snapshots of Consul (dataPlane.backup.clusterSnapshots.consul)",
+    purpose: "token with ACL write access, for Consul snapshots (dataPlane.backup.clusterSnapshots.consul)",
   },
   ...ALERT_SECRETS,
 ];

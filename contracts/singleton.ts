@@ -39,13 +39,13 @@ export const LONGEST_GAP = Duration.seconds(45);
 export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
   {
     id: "hand-over",
-    what: "gap of a planned hand-over: drain, new version, `gvfx lease give`",
+    what: "gap during a planned handover: drain, new version, `gvfx lease give`",
     most: Duration.seconds(5),
   },
-  { id: "node-lost", what: "gap when the worker's node is lost, Nomad's leader with it or not", most: LONGEST_GAP },
+  { id: "node-lost", what: "gap when the worker's node is lost, with or without the Nomad leader", most: LONGEST_GAP },
   {
     id: "frozen",
-    what: "overlap when a whole node stands still past its lease, and the worker on it runs before the lease program does",
+    what: "overlap when a node is paused past its lease and then resumes",
     most: Duration.ms(250),
   },
 ];
