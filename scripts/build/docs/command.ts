@@ -8,7 +8,6 @@ import { parseEnvironment } from "../../../environments/parse";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { readSynthesized } from "../../systems/terraform/manifest";
 import { DRILL_PAGE, keepMeasurements, readDrillRecord, renderDrillPage } from "./drill";
 import { foundationPage, type Addressed } from "./foundation";
 import { guardrailsPage } from "./guardrails";
@@ -38,14 +37,10 @@ export async function generatedPages(program: Command, sources: readonly PageSou
     const foundation = JSON.parse(
       readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
     ) as Addressed;
-    const readme = readmePage((shipped) => {
-      synthesize(shipped, outdir);
-      return readSynthesized(outdir);
-    });
     return [
       { file: "docs/reference/guardrails.md", text: guardrailsPage() },
       { file: "docs/reference/foundation.md", text: foundationPage(foundation) },
-      { file: README, text: readme },
+      { file: README, text: readmePage() },
       { file: WORKER_PAGE, text: record ? worker : keepMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")) },
       { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
@@ -61,15 +56,15 @@ export async function generatedPages(program: Command, sources: readonly PageSou
 export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
   const run = createActionFactory(example, io);
   return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
-    .description("write the pages of docs/ that are made from code")
-    .option("--check", "write nothing; fail when a page differs")
+    .description("regenerate the generated pages of docs/")
+    .option("--check", "write nothing; fail if a page is out of date")
     .action(
       run(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
         const stale = (await pages()).filter(
           ({ file, text }) => !existsSync(file) || readFileSync(file, "utf8") !== text,
         );
         for (const { file, text } of stale) {
-          if (check) logError(`${file} differs from the code that generates it; write it again: npm run docs`);
+          if (check) logError(`${file} differs from the code that generates it. Fix: npm run docs`);
           else {
             mkdirSync(dirname(file), { recursive: true });
             writeFileSync(file, text);
