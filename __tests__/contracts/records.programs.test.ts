@@ -1,9 +1,11 @@
-/** A secret, a service and a feed are added as CONTRIBUTING says: on a copy, by the very lines that it shows. */
+/** A pair, a secret, a service and a feed are added as CONTRIBUTING says: on a copy, by the very lines that it shows. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { ENV_CATALOG } from "../../contracts/env-catalog";
+import { allPairs, DEFAULT_CATALOG } from "../../contracts/markets";
+import { SYMBOLS } from "../../lab/doubles/exchange/market";
 
 const CATALOG = "contracts/env-catalog.ts";
 const root = resolve(__dirname, "../..");
@@ -37,6 +39,7 @@ beforeAll(() => {
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
   add("contracts/services.ts", '  images: { job: "gvfx-images", registers: [] },\n', shown("Add a service"));
   add("contracts/markets.ts", '  ticker: { table: "bingx_tickers", ...CAPTURED },\n', shown("Add a feed"));
+  add("environments/lab.ts", '  name: "lab",\n', shown("Add a pair"));
   add(CATALOG, "  // API server\n", shown("Add a secret"));
   add(
     CATALOG,
@@ -49,13 +52,26 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 test("the service runs by its record: a job that holds to every rule, its image pinned like the others", () => {
   const gvfx = (...args: string[]) =>
     execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
-  expect(gvfx("preview", "--all")).toMatch(/ 18 rules held [^]*gvfx-blackbox +1 /);
+  expect(gvfx("preview", "--all")).toMatch(/ 18 guardrails passed [^]*gvfx-blackbox +1 /);
   gvfx("render", "--out", "jobs");
   const job = JSON.parse(readFileSync(join(copy, "jobs", "gvfx-blackbox.nomad.json"), "utf8")) as {
     TaskGroups: { Count: number; Services: { Name: string }[]; Tasks: { Config: { image: string } }[] }[];
   };
   expect(job.TaskGroups).toMatchObject([{ Count: 1, Services: [{ Name: "gvfx-blackbox" }] }]);
   expect(job.TaskGroups[0].Tasks[0].Config.image).toMatch(/^prom\/blackbox-exporter@sha256:/);
+});
+
+test("the pair reaches the app's variables, and the lab's exchange lists it", () => {
+  writeFileSync(
+    join(copy, "pairs.ts"),
+    `import { catalogEnv } from "./contracts/markets";
+    import { lab } from "./environments/lab";
+    console.log(catalogEnv(lab.markets).BINGX_MARKET_DATA_PAIRS);`,
+  );
+  const pairs = execFileSync("node_modules/.bin/tsx", ["pairs.ts"], { cwd: copy, encoding: "utf8" }).trim().split(",");
+  const added = pairs.pop();
+  expect(pairs).toEqual(allPairs(DEFAULT_CATALOG));
+  expect(SYMBOLS).toContain(added);
 });
 
 test.each([

@@ -2,8 +2,10 @@
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { symbolOf } from "../backend/pairs";
 
-/** The symbols of the nine pairs, without repetition: the app asks for both Gold-USDT and XAUTUSDT as XAUT-USDT. */
-export const SYMBOLS: readonly string[] = [...new Set(allPairs(DEFAULT_CATALOG).map(symbolOf))];
+/** Listed, but not in the default catalog, so that adding a pair can be rehearsed. */
+const SPARE_PAIR = "LINK-USDT";
+/** The listed symbols, without repetition: the app asks for both Gold-USDT and XAUTUSDT as XAUT-USDT. */
+export const SYMBOLS: readonly string[] = [...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(symbolOf))];
 
 const BASE: Readonly<Record<string, number>> = {
   "XAUT-USDT": 4100,
@@ -14,6 +16,7 @@ const BASE: Readonly<Record<string, number>> = {
   "SOL-USDT": 135,
   "XRP-USDT": 2.1,
   "BNB-USDT": 850,
+  [SPARE_PAIR]: 13,
 };
 
 /** A trade every half second: ids count them, so one that is missing shows. */
