@@ -78,7 +78,7 @@ async function withOthers(
 
 /** By a claim; some find something else in their way first, and the last ones may come when all is over. */
 const refused = (intrusions: readonly Intrusion[]): readonly Intrusion[] =>
-  intrusions.filter(({ status, said }) => status === 1 && /has not ended|is under way|is at it since/.test(said));
+  intrusions.filter(({ status, said }) => status === 1 && /has not ended|is under way/.test(said));
 const didSomething = (intrusions: readonly Intrusion[], typed: string): readonly Intrusion[] =>
   intrusions.filter((other) => other.typed.startsWith(typed) && other.status === 0);
 
@@ -210,7 +210,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
   test("the way back gives back: legacy is on its own Convex, which has what was kept", async () => {
     const { status, said } = await gvfx("cutover roll-back");
     expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("is back at legacy")]);
-    expect(said).toContain("which has what was kept of it");
+    expect(said).toContain("which matches the move's snapshot");
     const { output } = await onLegacy('. backend/.env; echo "$CONVEX_URL"');
     expect(isSource(output.trim(), moveSettings(environment))).toBe(true);
     expect(

@@ -5,7 +5,6 @@ import { cutoverSteps } from "./cutover/steps/all";
 import { TRIGGER_SENTENCES } from "./cutover/triggers";
 import { BUDGET_TEXT, FAILOVER_BUDGET } from "./cutover/watch-progress";
 import { moveSettings } from "./data-move/settings";
-import { pluralize } from "../command/format";
 import { dataMovePage } from "./data-move/runbook";
 import { FOOTER, renderStep, RUNBOOKS, type Page } from "../build/runbooks/pages";
 
@@ -20,32 +19,45 @@ export function renderMigrationRunbooks(env: Environment): Page[] {
 
 function cutoverPage(env: Environment): string {
   const settings = cutoverSettings(env);
-  const { run, status, rollBack } = settings.commands;
+  const { plan, run, status, lease } = settings.commands;
   return [
-    "# Cutover: from legacy to Nomad",
+    "# Cutover from legacy to Nomad",
     "",
-    "One command goes through the steps below. " +
-      "It cannot skip a gate, may be stopped, killed and repeated anywhere, and can be undone from anywhere. " +
-      "Commands and thresholds are those of the production example.",
+    "## Symptom",
+    "",
+    "The [data move](data-move.md) has finished and legacy still runs the worker or serves the traffic, or a cutover has stopped.",
+    "Commands and thresholds are those of the production example.",
+    "",
+    "## Check",
     "",
     "```sh",
-    `${run.replace(/run$/, "plan")}        # what a run would do now; changes nothing`,
-    run,
     status,
-    `${rollBack}   # --data: the data too`,
+    `${plan}   # lists the remaining steps; changes nothing`,
     "```",
     "",
-    "What was done is in the ledger, a Nomad variable an entry, each with the hash of the one before. " +
-      "A second operator is refused with who is at it and since when, and a plan that was kept (`plan --save`, " +
-      "`run --plan`) once the ledger has moved on. Before every step the roll-back triggers are looked at. " +
-      "Each step looks before it changes anything, so the same command is always the right one.",
+    "`plan --save` saves a plan for review. `run --plan` refuses it if the ledger has changed since.",
     "",
-    'A gate says pass, fail or inconclusive. Inconclusive is never a pass; where a step allows it, `--accept step="reason"` goes past it, and the reason is in the ledger.',
+    "## Action",
+    "",
+    "```sh",
+    run,
+    "```",
+    "",
+    "After a failure, an interrupt or a kill, run it again to resume. You can [roll back](roll-back.md) from any step.",
+    "It records each step in the ledger, a hash chain of Nomad variables, and refuses a second operator.",
+    "",
+    "Each step is a gate with the verdict pass, fail or inconclusive, and the run continues only on pass.",
+    'Where a step allows it, `--accept step="reason"` overrides an inconclusive verdict and records the reason.',
     ...texts(cutoverSteps(settings).order.forward, settings),
+    "",
+    "## Verification",
+    "",
+    `\`${status}\` reports \`done\`, and \`${lease}\` shows that Nomad's worker holds the lease.`,
+    "Once you no longer need a rollback, set `legacy.retired = true` and deploy the cutover stack.",
     "",
     "## What the watch requires",
     "",
-    `The watch needs ${settings.watch} in which the guardian saw Nomad's worker hold the lease, fresh market data, and every trigger pass.`,
+    `The watch needs ${settings.watch} during which Nomad's worker holds the lease, market data is fresh, and every trigger passes.`,
     "It reads the guardian's ledger, so time counts while the command is not running.",
     "",
     "| event | effect |",
@@ -53,8 +65,8 @@ function cutoverPage(env: Environment): string {
     `| no worker, stale data, or no verdict on them, within the failover budget (${BUDGET_TEXT}) | the watch pauses |`,
     "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
     `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggersJudgedWithin} |`,
-    `| the guardian is down | the watch pauses ${FAILOVER_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between is not seen |`,
-    "| the guardian is of a release that does not record the worker | the command stops; the watch restarts when the cutover stack is deployed |",
+    `| the guardian is down | the watch pauses ${FAILOVER_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
+    "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
     "",
     "The command checks the worker's process, the lease and new rows itself when the watch ends, and again just before it stops legacy.",
     "Only then does it record the evidence that `legacy.retired` requires.",
@@ -65,15 +77,15 @@ function cutoverPage(env: Environment): string {
     "In a rollback, `take-worker` and `legacy-worker` do, and `data-back` while legacy is stopped.",
     "A run that stops before its first change leaves no claim.",
     "",
-    "## Roll-back triggers",
+    "## Rollback triggers",
     "",
-    "Judged by the guardian all the time, and read by every run before each step. One that fails stops the run; back: [roll-back.md](roll-back.md).",
+    "The guardian evaluates them continuously. A run checks them before each step, and stops if one fails.",
     "",
-    "| trigger | what is counted | fails above | in | judged from | missing data is |",
+    "| trigger | measures | threshold | window | minimum samples | missing data |",
     "|---|---|---|---|---|---|",
     ...Object.entries(env.cutover.rollback).map(
       ([name, { threshold, window, minimumSamples, missingData }]) =>
-        `| \`${name}\` | ${TRIGGER_SENTENCES[name as keyof typeof TRIGGER_SENTENCES]} | ${threshold} | ${window.toString()} | ${pluralize(minimumSamples, "sample")} | ${missingData} |`,
+        `| \`${name}\` | ${TRIGGER_SENTENCES[name as keyof typeof TRIGGER_SENTENCES]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
     ),
     ...FOOTER,
   ].join("\n");
@@ -83,16 +95,31 @@ function rollBackPage(env: Environment): string {
   const settings = cutoverSettings(env);
   const { rollBack, status } = settings.commands;
   return [
-    "# Roll-back: legacy serves again",
+    "# Rollback to legacy",
     "",
-    "From wherever the [cutover](cutover.md) is, also in the middle of a step. Nomad's worker goes first, so there are never two; each step finds what is so already.",
+    "## Symptom",
+    "",
+    "A [rollback trigger](cutover.md#rollback-triggers) fails, or you want to revert a finished or unfinished [cutover](cutover.md).",
+    "",
+    "## Check",
+    "",
+    `\`${status}\` shows how far the cutover got. The legacy host must be reachable, and \`legacy.retired\` must be false.`,
+    "",
+    "## Action",
     "",
     "```sh",
     rollBack,
-    `${rollBack} --data   # legacy also gets its own data back; what was written since the data move is kept in a file, and nowhere else`,
+    `${rollBack} --data   # alternative: also undoes the data move`,
     status,
     "```",
+    "",
+    "Nomad's worker stops before legacy's starts. Every step is idempotent: run the command again to resume.",
+    "Both sides share one Convex, so a rollback loses no data. With `--data`, **writes since the data move survive only in a file**.",
     ...texts(cutoverSteps(settings).order["roll-back"], settings),
+    "",
+    "## Verification",
+    "",
+    `The command exits with 0, and \`${status}\` reports \`rolled back\`.`,
     ...FOOTER,
   ].join("\n");
 }
@@ -102,7 +129,7 @@ function texts(ids: readonly { readonly id: string }[], settings: ReturnType<typ
   return ids.flatMap(({ id }, index) => {
     const { kind, acceptable, ...text } = all.find((step) => step.id === id)!;
     return renderStep(
-      `\`${id}\`, ${kind === "check" ? "looks only" : "changes something"}${acceptable ? "; an inconclusive verdict may be accepted" : ""}. `,
+      `Step \`${id}\`${kind === "check" ? ", read-only" : ""}${acceptable ? ", allows `--accept`" : ""}. `,
       text,
       index,
     );

@@ -59,8 +59,8 @@ export class Operator {
     const told = await this.types(name, ...args);
     const { out: written, err: complained, status } = told;
     const steps = [
-      [/^2> The way [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
-      [/^2> The way .*\n(2> {5}.*\n?)+/gm, "2> …\n"],
+      [/^2> Steps of the [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
+      [/^2> Steps of the .*\n(2> {5}.*\n?)+/gm, "2> …\n"],
       [/(^ {2}[✓ ] [a-z].*\n)+/gm, "  …\n"],
     ] as const;
     expectTranscript(

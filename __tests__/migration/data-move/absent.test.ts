@@ -16,8 +16,8 @@ const emptyExport =
 
 /** The step before which the fault is planted, what is absent, the fault, the message, and the gate if it is a later step. */
 const ABSENT: readonly (readonly [Id, string, Plant, RegExp, Id?])[] = [
-  ["preflight", "legacy's rows", (w) => (w.state.source.rows = {}), /no row at all/],
-  ["preflight", "the API", (w) => (w.state.running.api = false), /API does not run/],
+  ["preflight", "legacy's rows", (w) => (w.state.source.rows = {}), /has no rows: it is the wrong instance/],
+  ["preflight", "the API", (w) => (w.state.running.api = false), /API is not running/],
   ["trial", "exported rows", emptyExport("source"), /has no rows/],
   ["keep-target", "exported rows", emptyExport("target"), /no rows of notes/],
   ["variables", "the copies", (w) => (w.target.setVariable = doNothing), /MODEL_KEY/],

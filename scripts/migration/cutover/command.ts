@@ -59,7 +59,7 @@ interface RunFlags {
 export function cutoverCommand(environment: () => Environment, io: CutoverDependencies = {}): Command {
   const { open = openCutover } = io;
   const command = new Command("cutover")
-    .description("the move from legacy to Nomad in gated steps that can be stopped, resumed and undone anywhere")
+    .description("cut over from legacy to Nomad in gated steps; resume or roll back from any step")
     .addHelpText("after", CREDENTIALS);
   const run = createActionFactory(environment, io, {
     interrupt: { notice: () => "stopping at the next safe point; the same command continues from there" },
@@ -77,7 +77,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       .then(() => readLiveState(world()))
       .then(
         (seen) => formatLiveState(seen, settings),
-        (error: Error) => `Which worker runs now was not seen (${error.message}): ${settings.commands.lease}`,
+        (error: Error) => `Could not check which worker runs (${error.message}): ${settings.commands.lease}`,
       );
   };
 
@@ -141,15 +141,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   command
     .command("plan")
-    .description("show what a run would do now, and change nothing")
-    .option("--roll-back", "of the way back", false)
-    .option("--data", "with --roll-back: also the data", false)
-    .option("--save <file>", "save the plan for a review and for run --plan, which does exactly this or nothing")
-    .option("--json", "print it as JSON", false)
-    .addHelpText(
-      "after",
-      "\nExit status: 0 when there is a plan, 1 when something stands in its way, 2 when it could not be asked.",
-    )
+    .description("show the steps that a run would execute; changes nothing")
+    .option("--roll-back", "plan a rollback", false)
+    .option("--data", "with --roll-back: also undo the data move", false)
+    .option("--save <file>", "save the plan for review and for run --plan")
+    .option("--json", "print the result as JSON", false)
+    .addHelpText("after", "\nExit status: 0 when there is a plan, 1 when a precondition fails, 2 on an error.")
     .action(
       run(async (task, { rollBack, data, save }: PlanFlags) => {
         const { json, write, logError } = task;
@@ -168,8 +165,8 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   command
     .command("run")
-    .description("go on to Nomad: every step has a gate, and the run stops at a gate that does not pass")
-    .option("--plan <file>", "do exactly what `cutover plan --save` has shown; refused when the ledger has moved since")
+    .description("start or resume the cutover to Nomad; stops at the first gate that does not pass")
+    .option("--plan <file>", "execute a plan from `cutover plan --save`; refused if the ledger has changed since")
     .option(
       "--accept <step=reason>",
       "accept an inconclusive gate, where the step allows it; the reason is recorded",
@@ -182,16 +179,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   command
     .command("roll-back")
     .description(
-      "go back to legacy from any step: Nomad's worker first, then the legacy worker, API and frontend, then traffic, and the data if asked",
+      "roll back to legacy from any step: stop Nomad's worker, start the legacy worker, API and frontend, then switch traffic",
     )
-    .option(
-      "--data",
-      "also give legacy its own data back; what was written since the data move is kept in a file only",
-      false,
-    )
+    .option("--data", "also undo the data move; writes since the move are kept only in a file", false)
     .option(
       "--plan <file>",
-      "do exactly what `cutover plan --roll-back --save` has shown; refused when the ledger has moved since",
+      "execute a plan from `cutover plan --roll-back --save`; refused if the ledger has changed since",
     )
     .addHelpText("after", RUN_HELP)
     .action(
@@ -200,12 +193,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   command
     .command("status")
-    .description("how far the cutover is, the result of every step, who did it and when, and what to do next")
-    .option("--json", "print it as JSON", false)
+    .description("show the cutover's progress, the result of each step, the latest ledger entry and the next command")
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      "\nReads the ledger. While a cutover or a data move is open on any machine, it also looks which worker runs. " +
-        "Changes nothing.\nExit status: 0 when nothing is open, 1 when something is, 2 when it could not be asked.",
+      "\nReads the ledger. While a cutover or a data move is unfinished on any machine, it also checks which worker runs. " +
+        "Changes nothing.\nExit status: 0 when no procedure is unfinished, 1 when one is, 2 on an error.",
     )
     .action(
       run(async (task) => {
@@ -254,15 +247,15 @@ function exitCode(execution: Execution): number {
 /** @throws Error when it is no plan, or one of the other way */
 function readPlan(file: string, direction: Direction, { commands }: CutoverSettings): Plan {
   const plan = planSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
-  if (!plan) throw new Error(`${file} holds no plan of a cutover; make one with: ${commands.plan} --save ${file}`);
+  if (!plan) throw new Error(`${file} is not a cutover plan. Fix: create one: ${commands.plan} --save ${file}`);
   const { hash, ...rest } = plan;
   if (sha256(rest) !== hash)
     throw new Error(
-      `${file} was changed after the plan was made, so a gate may be missing from it; make a new plan with: ${commands.plan} --save ${file}`,
+      `${file} was modified after it was saved, so a gate may be missing. Fix: create a new plan: ${commands.plan} --save ${file}`,
     );
   if (plan.direction !== direction)
     throw new Error(
-      `${file} is a plan of the way ${plan.direction === "forward" ? `forward; perform it with: ${commands.run}` : `back; perform it with: ${commands.rollBack}`} --plan ${file}`,
+      `${file} is a ${plan.direction === "forward" ? `cutover plan. Fix: ${commands.run}` : `rollback plan. Fix: ${commands.rollBack}`} --plan ${file}`,
     );
   return plan;
 }
@@ -274,25 +267,23 @@ function requireAcceptable(accept: ReadonlyMap<string, string>, settings: Cutove
     .map(({ id }) => id);
   const others = [...accept.keys()].filter((id) => !acceptable.includes(id));
   if (others.length > 0)
-    throw new Error(
-      `--accept names ${others.join(", ")}, which no operator may accept; an operator may accept: ${acceptable.join(", ")}`,
-    );
+    throw new Error(`--accept is not allowed for ${others.join(", ")}. Steps that allow it: ${acceptable.join(", ")}`);
 }
 
 function acceptOption(text: string, before: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const [, step, reason] = /^([a-z-]+)=(.*\S.*)$/s.exec(text) ?? [];
   if (step === undefined)
     throw new InvalidArgumentError(
-      'write the step and a reason that will be read later, for example smoke="the RL service has no model yet"',
+      'expected a step and a reason for the ledger, for example smoke="the RL service has no model yet"',
     );
   return new Map([...before, [step, reason.trim()]]);
 }
 
 const RUN_HELP = `
-Safe to interrupt, to kill and to repeat: every step looks before it changes anything, and the ledger in Nomad says what
-was done. A second operator is refused, and told who runs the cutover.
-Exit status: 0 when it is done, 1 when a gate failed, a trigger fired or it was refused, 3 when a gate was inconclusive,
-2 when it could not be asked, 130 when interrupted.`;
+Safe to interrupt, kill and rerun: every step is idempotent, and the ledger in Nomad records the progress.
+Only one operator can run it at a time.
+Exit status: 0 on success, 1 when a gate or trigger fails or the run is refused, 2 on an error,
+3 when a gate is inconclusive, 130 when interrupted.`;
 const CREDENTIALS = `
-Reads NOMAD_TOKEN and CONSUL_HTTP_TOKEN (the cutover operator's), NOMAD_CACERT and CONSUL_CACERT (PEM files), and what
-gvfx doctor, gvfx smoke, gvfx data and Terraform read. The lab (GVFX_ENV=lab) needs none.`;
+Reads NOMAD_TOKEN and CONSUL_HTTP_TOKEN (the cutover operator's), NOMAD_CACERT and CONSUL_CACERT (PEM files), and the
+variables that gvfx doctor, gvfx smoke, gvfx data and Terraform read. The lab (GVFX_ENV=lab) needs none.`;

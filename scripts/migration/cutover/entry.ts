@@ -101,17 +101,17 @@ export function readChain(texts: readonly string[]): Entry[] {
       entry.number !== number
         ? `has the number ${entry.number}`
         : entry.parent !== before
-          ? "does not follow the one before it"
+          ? "does not follow the previous entry"
           : sha256(rest) !== hash
-            ? "is not what was written"
+            ? "does not match its hash"
             : undefined;
     if (wrong)
       throw new ProblemError(
         "ledger-changed",
         { entry: number, follows: entry.parent === before },
-        `entry ${number} of the cutover's ledger ${wrong}: entries were removed or changed by hand, ` +
-          `so nobody knows how far the cutover is. Look at who runs the worker and where traffic goes (gvfx lease status), ` +
-          `and restore the variables from a snapshot of Nomad; nothing was changed`,
+        `entry ${number} of the cutover's ledger ${wrong}: entries were removed or edited, ` +
+          `so the cutover's progress is unknown. Nothing was changed. Fix: check the worker and the traffic (gvfx lease status), ` +
+          `and restore the variables from a Nomad snapshot`,
       );
     entries.push(entry);
   }
@@ -134,8 +134,8 @@ function parseEntry(text: string, number: number): Entry {
     throw new ProblemError(
       "unknown-entry",
       { entry: number },
-      `entry ${number} of the cutover's ledger is none that this version knows; ` +
-        `use the version of gvfx that wrote it (the newest checkout of main), or see what it says: it is a Nomad variable`,
+      `entry ${number} of the cutover's ledger has an unknown format. ` +
+        `Fix: use the gvfx version that wrote it (the latest main), or inspect its Nomad variable`,
     );
   }
 }

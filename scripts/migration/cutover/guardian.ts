@@ -91,10 +91,10 @@ export function triggersOf(
     return inconclusive(
       Number.isFinite(silentFor)
         ? `the guardian wrote nothing for ${Math.round(silentFor)} s`
-        : "the guardian never wrote anything",
-      "see its job, gvfx-guardian",
+        : "the guardian has written no entry",
+      "check the job gvfx-guardian",
     );
   return verdict === "pass"
     ? { verdict: "pass", detail: "every trigger passes" }
-    : inconclusive("not every trigger can be judged yet", rollBack);
+    : inconclusive("not every trigger can be evaluated yet", rollBack);
 }

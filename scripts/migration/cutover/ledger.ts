@@ -34,7 +34,7 @@ export class LedgerMoved extends Error {
   constructor(number: number) {
     super(
       `another operator wrote entry ${number} of the cutover's ledger at the same moment, so this run stops here. ` +
-        `The steps that it has done stay; see the other operator's: gvfx cutover status`,
+        `Its completed steps remain. Check the progress: gvfx cutover status`,
     );
   }
 }

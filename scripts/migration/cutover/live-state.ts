@@ -16,12 +16,12 @@ export async function readLiveState(world: Pick<CutoverWorld, "workers" | "switc
 }
 
 export function formatLiveState({ workers, hidden, traffic }: LiveState, { commands }: CutoverSettings): string {
-  const unseen = hidden.length > 0 ? ` (not seen: ${hidden.join("; ")})` : "";
+  const unseen = hidden.length > 0 ? ` (not checked: ${hidden.join("; ")})` : "";
   const worker =
     workers.length === 1
       ? `Now one worker runs, ${workers[0]}${unseen}`
       : workers.length > 1
-        ? `NOW ${workers.length} WORKERS RUN, and both trade: ${workers.join(" and ")}. Stop the one that must not run: ${commands.lease}`
-        : `NOW NO WORKER RUNS${unseen}: nothing is ingested, and nobody watches what was traded`;
-  return `${worker}. Users are sent to ${traffic ?? "legacy"}.`;
+        ? `NOW ${workers.length} WORKERS RUN, and both trade: ${workers.join(" and ")}. Stop the extra one: ${commands.lease}`
+        : `NOW NO WORKER RUNS${unseen}: nothing is ingested, and open trades are unmonitored`;
+  return `${worker}. Traffic goes to ${traffic ?? "legacy"}.`;
 }

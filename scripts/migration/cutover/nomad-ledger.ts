@@ -64,7 +64,7 @@ export class NomadLedger implements Ledger {
     } catch (error) {
       throw new Error(
         `entry ${entry.number} of the cutover's ledger could not be written, so the last step may not be recorded; ` +
-          `run the same command again, which looks first (${(error as Error).message})`,
+          `it is safe to run the same command again (${(error as Error).message})`,
         { cause: error },
       );
     }

@@ -89,34 +89,32 @@ function problemsOf(
   const problems: string[] = [];
   if (plan && plan.environment !== environment)
     problems.push(
-      `this ledger is of the environment "${plan.environment}", and the plan would be of "${environment}": ` +
-        `two environments share a namespace of Nomad; set nomad.namespace or GVFX_ENV right`,
+      `the ledger belongs to the environment "${plan.environment}", not "${environment}": ` +
+        `two environments share a Nomad namespace. Fix: correct nomad.namespace or GVFX_ENV`,
     );
   if (direction === "forward") {
     if (plan?.direction === "roll-back" && !finished)
       problems.push(
-        `a roll-back was begun and is not done, and a cutover would go against it; end it: ${commands.rollBack}`,
+        `a rollback is unfinished, and a cutover would conflict with it. Fix: finish it: ${commands.rollBack}`,
       );
     if (isAtItsEnd(direction, state))
-      problems.push(
-        `the cutover is done, since every step of it passed; to see it: ${commands.status}; to go back: ${commands.rollBack}`,
-      );
+      problems.push(`the cutover is already done; for details: ${commands.status}; to roll back: ${commands.rollBack}`);
     if (evidence.dataMove !== "pass")
       problems.push(
-        `the gate "data-move" says ${evidence.dataMove === "none" ? "nothing" : `"${evidence.dataMove}"`}, ` +
-          `so legacy and Nomad may have two Convex, and rows would be lost on the way; move the data first: ${commands.move}`,
+        `the gate "data-move" has ${evidence.dataMove === "none" ? "no verdict" : `the verdict "${evidence.dataMove}"`}, ` +
+          `so legacy and Nomad may use different Convex instances, and a cutover would lose rows. Fix: move the data first: ${commands.move}`,
       );
   } else {
-    if (!plan) problems.push(`nothing was cut over yet, so there is nothing to go back from: ${commands.status}`);
+    if (!plan) problems.push(`no cutover has started, so there is nothing to roll back: ${commands.status}`);
     // Legacy's data may be asked back later, and an earlier version may have left it where it was.
     else if (isAtItsEnd(direction, state) && !(data && evidence.dataMove === "pass"))
       problems.push(
-        `the roll-back is done, and nothing was begun since; to see it: ${commands.status}; to cut over again: ${commands.run}`,
+        `the rollback is already done; for details: ${commands.status}; to cut over again: ${commands.run}`,
       );
   }
   if (retired)
     problems.push(
-      `legacy is retired (legacy.retired), so there is nothing to move from or to go back to; if its host is still there, set legacy.retired = false and deploy cutover first`,
+      `legacy is retired (legacy.retired), so neither cutover nor rollback is possible. Fix: if its host still exists, set legacy.retired = false and deploy cutover first`,
     );
   return problems;
 }

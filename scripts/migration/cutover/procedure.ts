@@ -150,8 +150,8 @@ async function evaluateStep<World>(step: Step<World>, context: StepContext<World
   } catch (error) {
     outcome = {
       verdict: "inconclusive",
-      detail: `it could not be judged: ${error instanceof Error ? error.message : String(error)}`,
-      mend: "mend what is named, and run the same command again: every step looks before it changes anything",
+      detail: `the step could not be evaluated: ${error instanceof Error ? error.message : String(error)}`,
+      mend: "resolve that error, and run the same command again: every step is idempotent",
     };
   }
   if (context.signal.aborted && outcome.verdict !== "pass") throw new Interrupted();
@@ -162,7 +162,7 @@ function findStep<World>(steps: readonly Step<World>[], id: string): Step<World>
   const step = steps.find((candidate) => candidate.id === id);
   if (!step)
     throw new Error(
-      `the plan has a step "${id}" that this version of gvfx does not know; make the plan anew with this version, or run it with the version that made it`,
+      `the plan has a step "${id}" that this version of gvfx does not know. Fix: recreate the plan, or run it with the version that created it`,
     );
   return step;
 }

@@ -13,15 +13,15 @@ type CutoverStep = Step<CutoverWorld>;
 
 /** As much of a hash as names it. */
 const short = (hash: string): string => hash.slice(0, 12);
-const wayOf = (direction: Direction): string => (direction === "forward" ? "to Nomad" : "back to legacy");
+const wayOf = (direction: Direction): string => (direction === "forward" ? "cutover to Nomad" : "rollback to legacy");
 
 export function formatPlan({ plan, done }: PlanOf, steps: readonly CutoverStep[]): string {
   const of = (id: string): CutoverStep | undefined => steps.find((step) => step.id === id);
   const line = (id: string, mark: string): string =>
-    `  ${mark} ${id.padEnd(20)}${of(id)?.title ?? id}${of(id)?.kind === "change" ? "" : " (looks only)"}`;
+    `  ${mark} ${id.padEnd(20)}${of(id)?.title ?? id}${of(id)?.kind === "change" ? "" : " (read-only)"}`;
   return [
-    `The way ${wayOf(plan.direction)} in "${plan.environment}"${plan.data ? ", with the data" : ""}: ` +
-      `plan ${short(plan.hash)}, made after ${plan.parent === "none" ? "nothing" : `entry ${short(plan.parent)}`} of the ledger`,
+    `Steps of the ${wayOf(plan.direction)} in "${plan.environment}"${plan.data ? ", with --data" : ""}: ` +
+      `plan ${short(plan.hash)}, based on ${plan.parent === "none" ? "an empty ledger" : `ledger entry ${short(plan.parent)}`}`,
     ...done.map((id) => line(id, "✓")),
     ...plan.steps.map((id) => line(id, " ")),
   ].join("\n");
@@ -43,24 +43,24 @@ export function formatExecution(
         `Stopped at ${execution.step}: ${execution.verdict}: ${execution.detail}`,
         ...(execution.mend === undefined ? [] : [`  Fix: ${execution.mend}`]),
         `  then: ${again}`,
-        ...(execution.acceptable ? [`  or, when you know better: ${again} --accept ${execution.step}="why"`] : []),
-        ...(direction === "forward" ? [`  or go back: ${commands.rollBack}`] : []),
+        ...(execution.acceptable ? [`  or override the verdict: ${again} --accept ${execution.step}="why"`] : []),
+        ...(direction === "forward" ? [`  or roll back: ${commands.rollBack}`] : []),
       ].join("\n");
     case "triggered":
       return [
-        `A roll-back is due, and ${execution.step} was not begun: ${execution.detail}`,
-        `  go back: ${commands.rollBack}`,
-        `  or, when that is over and you know why: ${again}`,
+        `A rollback trigger failed, so ${execution.step} was not started: ${execution.detail}`,
+        `  roll back: ${commands.rollBack}`,
+        `  or, once the cause is found and resolved: ${again}`,
       ].join("\n");
     case "interrupted":
-      return `Interrupted at ${execution.step}. Go on: ${again}${direction === "forward" ? `; or go back: ${commands.rollBack}` : ""}`;
+      return `Interrupted at ${execution.step}. Resume: ${again}${direction === "forward" ? `; or roll back: ${commands.rollBack}` : ""}`;
     case "refused":
       if (execution.why === "locked")
-        return `Refused, and nothing was done: ${execution.holder.who} is at it since ${execution.holder.since}. See how far: ${commands.status}`;
+        return `Refused: another run is under way (${execution.holder.who}, since ${execution.holder.since}). Nothing was changed. Check its progress: ${commands.status}`;
       return [
-        `Refused, and nothing was done: the plan is stale, since the ledger has moved on:`,
+        `Refused: the plan is stale. Nothing was changed. Ledger entries since it was created:`,
         ...execution.since.map((entry) => `  ${entryText(entry)}`),
-        `  make a new one: ${commands.plan}; or without one: ${again}`,
+        `  Fix: create a new plan: ${commands.plan}; or run without one: ${again}`,
       ].join("\n");
   }
 }
@@ -125,21 +125,21 @@ export function cutoverStatus(
   const state = finished ? (plan.direction === "forward" ? "done" : "back") : stop ? "stopped" : "open";
   const next =
     state === "done"
-      ? [`to go back: ${commands.rollBack}`]
+      ? [`to roll back: ${commands.rollBack}`]
       : state === "back"
         ? [`to cut over again: ${commands.run}`]
         : [
-            ...(stop?.mend ? [`mend: ${stop.mend}`] : []),
-            `go on: ${again}`,
-            ...(plan.direction === "forward" ? [`or go back: ${commands.rollBack}`] : []),
+            ...(stop?.mend ? [`Fix: ${stop.mend}`] : []),
+            `resume: ${again}`,
+            ...(plan.direction === "forward" ? [`or roll back: ${commands.rollBack}`] : []),
           ];
   return { state, direction: plan.direction, plan: plan.hash, steps, stop, entries, next };
 }
 
 const MARKS = { passed: "✓", broken: "~", stopped: "✗", open: " " } as const;
 const STATES: Readonly<Record<CutoverState, string>> = {
-  none: "never begun",
-  open: "under way",
+  none: "not started",
+  open: "in progress",
   stopped: "stopped",
   done: "done",
   back: "rolled back",
@@ -151,17 +151,17 @@ export function formatStatus(
 ): string {
   const newest = entries.at(-1);
   return [
-    `The cutover of "${environment}": ${STATES[state]}${direction && state !== "none" ? ` (the way ${wayOf(direction)})` : ""}`,
+    `The cutover of "${environment}": ${STATES[state]}${direction && state !== "none" ? ` (${wayOf(direction)})` : ""}`,
     ...steps.map(
       ({ step, title, state: of }) =>
-        `  ${MARKS[of]} ${step.padEnd(20)}${title}${of === "broken" ? " (begun, and broke off)" : ""}`,
+        `  ${MARKS[of]} ${step.padEnd(20)}${title}${of === "broken" ? " (started, not finished)" : ""}`,
     ),
     ...(stop
       ? [
-          `Stopped at ${stop.step} by ${stop.why === "triggered" ? "a roll-back trigger" : `its gate (${stop.why})`}, ${stop.at}: ${stop.detail}`,
+          `Stopped at ${stop.step} by ${stop.why === "triggered" ? "a rollback trigger" : `its gate (${stop.why})`}, ${stop.at}: ${stop.detail}`,
         ]
       : []),
-    ...(newest ? [`Newest of ${entries.length} entries: ${entryText(newest)}`] : []),
+    ...(newest ? [`Latest of ${entries.length} entries: ${entryText(newest)}`] : []),
     ...next.map((line) => `  ${line}`),
   ].join("\n");
 }
@@ -170,13 +170,13 @@ export function entryText({ number, at, by, body }: Entry): string {
   const what = (): string => {
     switch (body.kind) {
       case "plan":
-        return `plan ${short(body.plan.hash)}, the way ${wayOf(body.plan.direction)}`;
+        return `plan ${short(body.plan.hash)}, ${wayOf(body.plan.direction)}`;
       case "began":
-        return `${body.step} began`;
+        return `${body.step} started`;
       case "ended":
         return `${body.step}: ${body.verdict}: ${body.detail}`;
       case "triggered":
-        return `a roll-back was due before ${body.step}: ${body.detail}`;
+        return `a rollback trigger failed before ${body.step}: ${body.detail}`;
       case "accepted":
         return `${body.step} accepted: ${body.reason}`;
       case "finished":

@@ -2,9 +2,9 @@
 import type { Environment } from "../../../environments/schema";
 
 export const TRIGGER_SENTENCES: Readonly<Record<keyof Environment["cutover"]["rollback"], string>> = {
-  duplicateIngestionRuns: "interleaved passes of the app's data source monitor: two workers",
+  duplicateIngestionRuns: "interleaved passes of the app's data source monitor, which indicate two workers",
   unresolvedConvexWriteFailures:
-    "failed runs that no later one made good (one that is under way still may), and retries that wait for longer than the window or were given up",
-  apiErrorRatio: "of the API's health and data requests through the gateway, those that failed",
-  rlErrorRatio: "of the RL service's health requests through the gateway, those that failed",
+    "failed runs with no later successful or running one, and retries that are abandoned or pending for longer than the window",
+  apiErrorRatio: "error ratio of the API's health and data requests through the gateway",
+  rlErrorRatio: "error ratio of the RL service's health requests through the gateway",
 };

@@ -59,7 +59,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   const run = createActionFactory(environment, io, {
     explain,
     interrupt: {
-      notice: ({ env }) => `stopping at the next safe point; a second look: ${moveSettings(env).commands.move} status`,
+      notice: ({ env }) =>
+        `stopping at the next safe point; to check the state: ${moveSettings(env).commands.move} status`,
     },
   });
 
@@ -108,32 +109,32 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
   const move = new Command("move")
     .description(
-      "move the data from legacy's Convex to the platform's: halt trading, stop the legacy worker and API, export, import, prove, point them at the new Convex, start them",
+      "move the data from legacy's Convex to the platform's: halt trading, stop the legacy worker and API, export, import, verify, and restart them on the new Convex",
     )
-    .option("--resume", "resume the move that did not end", false)
+    .option("--resume", "resume the unfinished move", false)
     .option(
       "--dry-run",
-      "report everything that stands in the way, show the steps, estimate the trading halt, and change nothing",
+      "run the preflight checks, list the steps and estimate the trading halt; changes nothing",
       false,
     )
     .option(
       "--replace-everything",
-      "you state that what the platform's Convex holds may be replaced; it is kept in a file first",
+      "replace existing data in the platform's Convex and Postgres; it is backed up to a file first",
       false,
     )
     .option(
       "--app-cannot-trade",
-      "you state that this app keeps no agents (TIMESCALE_RL_OPS_ENABLED is off), so a kill switch that cannot be read does not matter",
+      "confirm that the app has no agents (TIMESCALE_RL_OPS_ENABLED is off), so an unreadable kill switch is ignored",
       false,
     )
     .option(
       "--accept-mixed-numbers",
-      "you state that the app itself writes both int64 and fractions to one field; otherwise such an export is refused, as changed by a JSON tool",
+      "confirm that the app writes both int64 and fractional values to one field; otherwise such an export is refused as corrupted by a JSON tool",
       false,
     )
     .option(
       "--app-source <folder>",
-      "a checkout of the app to take the Convex functions from; it must have the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",
+      "app checkout to deploy the Convex functions from; must contain the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",
     )
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", HELP)
@@ -148,7 +149,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
           if (flags.dryRun && flags.resume)
             throw refusal([
-              `--dry-run begins nothing and --resume goes on: give one of them. How the move stands: ${settings.commands.move} status`,
+              `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
             ]);
           const measurements = readMeasurements(kept);
           if (flags.dryRun) return dryRun(task, await open(flags), flags, measurements);
@@ -156,9 +157,9 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           if (flags.resume !== (unfinished !== undefined))
             throw refusal([
               unfinished
-                ? `the data move ${unfinished} has not ended; take it up (${settings.commands.resume}) or go back (${settings.commands.undo}). ` +
+                ? `the data move ${unfinished} has not ended. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
                   `See: ${settings.commands.move} status`
-                : `there is no data move of "${env.name}" that has not ended; begin one: ${settings.commands.move}`,
+                : `"${env.name}" has no unfinished data move. To start one: ${settings.commands.move}`,
             ]);
           const id = unfinished ?? freshId(folder, now());
           const journal = new JournalFile(join(folder, id), now);
@@ -169,12 +170,12 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             journal.append({ event: "start", move: id, environment: env.name, options: optionsOf(flags, opened) });
           else if (start.event === "start" && start.options.app !== opened.app.name)
             throw refusal([
-              `the data move ${id} was begun with the app's functions from ${start.options.app}, ` +
-                `and would go on with ${opened.app.name}; give the same again (--app-source, dataMove.app), or go back: ` +
+              `the data move ${id} was started with the app's functions from ${start.options.app}, ` +
+                `but would resume with ${opened.app.name}. Fix: use the same source (--app-source, dataMove.app), or undo it: ` +
                 `${settings.commands.undo}`,
             ]);
           if (replayJournal(journal.entries()).state === "undoing")
-            throw refusal([`the data move ${id} is being undone; finish that: ${settings.commands.undo}`]);
+            throw refusal([`the data move ${id} is being undone. Fix: finish the undo: ${settings.commands.undo}`]);
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
           const mover = {
             world: opened,
@@ -207,9 +208,9 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     ];
     if (added.length > 0)
       throw refusal([
-        `the data move ${id} was begun without ${added.join(" and ")}, and goes on as it was begun, ` +
-          `so ${added.length > 1 ? "they" : "it"} would be ignored; ` +
-          `leave ${added.length > 1 ? "them" : "it"} out, or go back and begin anew: ${commands.undo}; ` +
+        `the data move ${id} was started without ${added.join(" and ")}, and resumes with its original options, ` +
+          `so ${added.length > 1 ? "they" : "it"} would be ignored. ` +
+          `Fix: omit ${added.length > 1 ? "them" : "it"}, or undo and start over: ${commands.undo}; ` +
           `then ${commands.move} ${added.join(" ")}`,
       ]);
   };
@@ -234,7 +235,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           ...describeHalt(findings, settings),
           "",
           ...(leftBehind ?? []).map(describeLeftBehind),
-          problems.length === 0 ? "Nothing stands in the way. Nothing was changed." : refusal(problems).message,
+          problems.length === 0 ? "No problems found. Nothing was changed." : refusal(problems).message,
         ].join("\n"),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
@@ -247,11 +248,11 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
   move
     .command("status")
-    .description("how the last move stands: its steps, how long the freeze was or is, and what to do next")
-    .option("--json", "print it as JSON", false)
+    .description("show the latest move's steps, the duration of the freeze and the next command")
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      "\nReads only the journal of this machine.\nExit status: 0 when no move is open, 1 when one is, 2 when its journal cannot be read.",
+      "\nReads only this machine's journal.\nExit status: 0 when no move is unfinished, 1 when one is, 2 when its journal cannot be read.",
     )
     .action(
       run(
@@ -261,7 +262,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           const last = lastMove(kept) ?? kept.at(0);
           const status = last ? moveStatus(last.journal.entries(), moveSettings(env), now()) : null;
           printResult(status, () =>
-            status ? formatStatus(status) : `No data move of "${env.name}" was ever begun on this machine.`,
+            status ? formatStatus(status) : `No data move of "${env.name}" was started on this machine.`,
           );
           return status && ["open", "undoing"].includes(status.state) ? EXIT.failed : EXIT.ok;
         },
@@ -271,40 +272,38 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
   move
     .command("undo")
-    .description(
-      "go back: the legacy processes run on legacy's Convex again, everything as it was; before the thaw nothing is lost",
-    )
+    .description("revert the move and run the legacy processes on legacy's Convex again; loses nothing before the thaw")
     .option(
       "--give-up-new-writes",
-      "go back also after the thaw; what was written since into the platform's Convex (and its database of TIMESCALE_URL, when that was moved) is kept in a file only",
+      "allow an undo after the thaw; later writes to the platform's Convex (and the TIMESCALE_URL database, if moved) are kept only in a file",
       false,
     )
     .option(
       HALTED_BY_HAND,
-      "after the thaw, when the legacy API cannot halt trading: you state that trading is halted and that no order is open at the exchange",
+      "after the thaw, when the legacy API cannot halt trading: confirm that trading is halted and no order is open at the exchange",
       false,
     )
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      "\nSafe to interrupt and to repeat. " +
-        "Functions stay deployed in the platform's Convex, where nobody uses them.\n" +
-        "Exit status: 0 when all is as it was, 1 when it was refused, 2 when a step failed, 130 when interrupted.",
+      "\nSafe to interrupt and rerun. " +
+        "The app's functions stay deployed, unused, in the platform's Convex.\n" +
+        "Exit status: 0 when the move is undone, 1 when the undo is refused, 2 when a step fails, 130 when interrupted.",
     )
     .action(
       run((task, { giveUpNewWrites, tradingHaltedByHand }: UndoFlags, command: Command) =>
         withMovesLocked(task, command.optsWithGlobals<Flags>().appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const last = lastMove(listStoredMoves(folder, now));
-          if (!last) throw refusal([`no data move of "${env.name}" was ever begun on this machine`]);
+          if (!last) throw refusal([`no data move of "${env.name}" was started on this machine`]);
           const { id, journal } = last;
           const { state } = replayJournal(journal.entries());
-          if (state === "undone") throw refusal([`the data move ${id} is undone already`]);
+          if (state === "undone") throw refusal([`the data move ${id} is already undone`]);
           if (state === "finished" && !giveUpNewWrites)
             throw refusal([
-              `the data move ${id} is finished, and the legacy processes have written into the platform's Convex since. ` +
-                `To go back and give that up: ${moveSettings(env).commands.undo} --give-up-new-writes; to take it along: ` +
-                `export it and import it into legacy's (docs/guides/data-move.md)`,
+              `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
+                `To undo it and discard those writes: ${moveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
+                `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,
             ]);
           const [start] = journal.entries();
           const mover = {
@@ -338,13 +337,13 @@ function saveRecord(folder: string, record: string | undefined): void {
 }
 
 const HELP = `
-Before anything is changed, everything that stands in the way is reported at once. The freeze is timed from the kill
-switch on. CONVEX_URL of the legacy processes changes only after a validation that is recorded in Consul. After a kill or
-an interruption at any point, --resume continues. Until the processes start again, \`gvfx data move undo\` goes back.
+The preflight reports all problems before anything changes. The freeze is timed from the moment the kill switch is
+enabled. Legacy's CONVEX_URL changes only after the validation is recorded in Consul. After a kill or an interrupt,
+use --resume. Until the processes restart, \`gvfx data move undo\` reverts the move without loss.
 
 Reads CONSUL_HTTP_TOKEN and NOMAD_TOKEN (the cutover operator's) with CONSUL_CACERT and NOMAD_CACERT; with Vault also
 VAULT_TOKEN and VAULT_CACERT; ALERT_TOKEN (to announce the freeze; else from the secret store), LEGACY_CONVEX_ADMIN_KEY
-where no command prints it, GVFX_APP_SOURCE.
-The lab (GVFX_ENV=lab) needs none: its credentials are in its states.
+(if no command prints it) and GVFX_APP_SOURCE.
+The lab (GVFX_ENV=lab) needs none: its credentials are in its Terraform state.
 
-Exit status: 0 when it is done, 1 when it was refused or something was found wrong, 2 when it could not be done, 130 when interrupted.`;
+Exit status: 0 on success, 1 when the move is refused or a check fails, 2 on an error, 130 when interrupted.`;

@@ -63,7 +63,7 @@ export class JournalFile implements Journal {
     this.lines = new Lines(path, (value, line) => {
       if (isRecord(value) && typeof value.event === "string") return value as Entry;
       throw new Error(
-        `${path}: line ${line} is no entry of a move's journal, so nobody knows how far the move is. Nothing was changed; look at the file, and mend that line by hand`,
+        `${path}: line ${line} is not a journal entry, so the move's progress is unknown. Nothing was changed. Fix: repair that line manually`,
       );
     });
   }
@@ -101,6 +101,6 @@ export function lockMoves(folder: string): () => void {
   return lockFile(
     path,
     (pid) =>
-      `a data move is at work already (process ${pid}); wait for it, or stop it by Ctrl-C there. If that process is something else: rm ${path}`,
+      `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm ${path}`,
   );
 }

@@ -108,13 +108,13 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   async function preconditions(): Promise<void> {
     if (thawBegan(situation) && !giveUpNewWrites && situation.state !== "undoing")
       throw refusal([
-        `the thaw has begun, so the legacy processes may have written into the platform's Convex, ` +
-          `and going back would leave those rows behind. Take the move up instead (${settings.commands.resume}); ` +
-          `or go back and give them up: ${settings.commands.undo} --give-up-new-writes`,
+        `the thaw has begun, so the legacy processes may have written to the platform's Convex, ` +
+          `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
+          `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
     if (!thawBegan(situation) && haltedByHand)
       throw refusal([
-        `${HALTED_BY_HAND} is for an undo after the thaw; before it trading is halted by the move itself: ${settings.commands.undo}`,
+        `${HALTED_BY_HAND} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
       ]);
     await requireLegacyOwner(world, settings);
   }
@@ -182,7 +182,7 @@ function createContext(options: MoveRunOptions): StepContext {
   const { journal, world, settings, folder, measurements, progress, say, signal } = options;
   const [start] = journal.entries();
   if (start?.event !== "start")
-    throw new Error("the journal does not begin with the start of a move, so nobody knows what it is of");
+    throw new Error("the journal's first entry is not the start of a move, so the move cannot be identified");
   const maybe = <K extends keyof Facts>(step: K): Facts[K] | undefined =>
     replayJournal(journal.entries()).done.get(step) as Facts[K] | undefined;
   return {
@@ -195,7 +195,7 @@ function createContext(options: MoveRunOptions): StepContext {
     maybe,
     fact: (step) => {
       if (!replayJournal(journal.entries()).done.has(step))
-        throw new Error(`the step "${step}" is not done, and a later one builds on it`);
+        throw new Error(`the step "${step}" is not done, and a later one depends on it`);
       return maybe(step)!;
     },
     stopSince: () => replayJournal(journal.entries()).stopSince,

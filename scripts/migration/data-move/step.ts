@@ -98,6 +98,6 @@ export interface Step<K extends keyof Facts = keyof Facts> {
  */
 export function refusal(problems: readonly string[], next?: string): UserError {
   const list = problems.map((problem) => `  - ${problem}`);
-  const lines = problems.length > 1 ? [`${problems.length} things stand in the way:`, ...list] : problems;
+  const lines = problems.length > 1 ? [`${problems.length} problems:`, ...list] : problems;
   return new UserError([...lines, ...(next === undefined ? [] : [`  ${next}`])].join("\n"), { problems });
 }

@@ -37,7 +37,8 @@ export function moveStatus(
   now: Date,
 ): MoveStatus {
   const [start] = entries;
-  if (start?.event !== "start") throw new Error("the journal does not begin with the start of a move; look at it");
+  if (start?.event !== "start")
+    throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
   const situation = replayJournal(entries);
   const { state, done, begun, undone, times, failure } = situation;
   const freeze = freezeOf(times);
@@ -87,13 +88,10 @@ export function moveStatus(
 }
 
 function nextCommands(situation: JournalState, { resume, undo }: MoveSettings["commands"]): string[] {
-  if (situation.state === "undoing") return [`finish going back: ${undo}`];
+  if (situation.state === "undoing") return [`finish the undo: ${undo}`];
   if (situation.state !== "open") return [];
-  if (!thawBegan(situation)) return [`take it up again: ${resume}`, `or go back: ${undo}`];
-  return [
-    `take it up again: ${resume}`,
-    `or go back, and give up what was written since the thaw: ${undo} --give-up-new-writes`,
-  ];
+  if (!thawBegan(situation)) return [`resume: ${resume}`, `or undo: ${undo}`];
+  return [`resume: ${resume}`, `or undo, discarding the writes since the thaw: ${undo} --give-up-new-writes`];
 }
 
 const STATES: Readonly<Record<JournalState["state"], string>> = {

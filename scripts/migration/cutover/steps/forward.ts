@@ -14,25 +14,26 @@ type Context = StepContext<CutoverWorld>;
 
 export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] {
   const { commands } = settings;
+  const orRollBack = `Or roll back: \`${commands.rollBack}\``;
   return [
     {
       id: "preflight",
       kind: "check",
-      title: "machines, cluster, secrets and clocks are well",
-      proves: "what a cutover relies on is reached and as the environment says",
+      title: "machines, cluster, secrets and clocks are healthy",
+      proves: "the cutover's dependencies are reachable and match the environment",
       normal: "every check passes",
       look: [commands.doctor],
-      otherwise: ['do what the failed check says under "mend"', commands.run],
+      otherwise: ["Apply the fix that the failed check prints.", commands.run],
       perform: ({ world, signal }) => world.doctor(signal),
     },
     {
       id: "deployed",
       kind: "check",
       title: "no stack has a pending change",
-      proves: "what runs is what the repository says, so no later deploy changes what is cut over",
+      proves: "the deployed stacks match the repository, so a later deploy changes nothing",
       normal: "every plan is empty",
       look: STACK_IDS.map((stack) => commands.diff(stack)),
-      otherwise: ["deploy the stack that is named, or take the change out of the environment file", commands.run],
+      otherwise: ["Deploy that stack, or revert the change in the environment file.", commands.run],
       async perform({ world, signal }) {
         const plans = new Map(await world.plans(signal));
         for (const stack of STACK_IDS) if (!plans.has(stack)) plans.set(stack, { problem: "not planned" });
@@ -48,7 +49,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
           );
         if (unknown.length > 0)
           return inconclusive(
-            `no plan of ${unknown.map((stack) => `${stack} (${(plans.get(stack) as { problem: string }).problem})`).join(", ")}`,
+            `could not plan ${unknown.map((stack) => `${stack} (${(plans.get(stack) as { problem: string }).problem})`).join(", ")}`,
             unknown.map((stack) => commands.diff(stack)).join("; "),
           );
         return { verdict: "pass", detail: `${plans.size} stacks, all plans empty` };
@@ -58,21 +59,20 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       id: "data",
       kind: "check",
       title: "the data was moved, and legacy uses the same Convex",
-      proves: "legacy and Nomad write into one Convex, so neither way loses rows",
-      normal:
-        "the gate data-move passes, every legacy process has the platform's CONVEX_URL, the move's snapshot is kept",
+      proves: "both sides write to one Convex, so neither cutover nor rollback loses rows",
+      normal: "the data-move gate passes, legacy uses the platform's CONVEX_URL, and the move's snapshot is intact",
       look: [commands.moveStatus],
-      otherwise: [commands.move, "restart a legacy process that has another CONVEX_URL", commands.run],
+      otherwise: [commands.move, "Restart any legacy process that has a different CONVEX_URL.", commands.run],
       perform: (context) => dataMoved(context, settings),
     },
     {
       id: "smoke",
       kind: "check",
-      title: "Nomad's API, frontend and RL service answer as they should, with fresh data",
-      proves: "the new stack works before anybody depends on it",
+      title: "Nomad's API, frontend and RL service respond with fresh data",
+      proves: "the platform works before it receives traffic",
       normal: "every check passes",
       look: [commands.smoke],
-      otherwise: ["do what the failed check says", commands.run],
+      otherwise: ["Apply the fix that the failed check prints.", commands.run],
       acceptable: true,
       perform: ({ world, signal }) => world.smoke("nomad", signal),
     },
@@ -80,36 +80,32 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       id: "coverage",
       kind: "check",
       title: "every pair has every feed",
-      proves: "no history is missing that a strategy reads",
-      normal: "all feeds of every pair, without a gap beyond the bound",
+      proves: "the history that strategies read is complete",
+      normal: "no feed has a gap above the limit",
       look: [commands.coverage],
-      otherwise: [`bring what is missing: ${commands.backfill}`, commands.run],
+      otherwise: [commands.backfill, commands.run],
       acceptable: true,
       perform: ({ world, signal }) => world.coverage(signal),
     },
     {
       id: "stop-legacy-worker",
       kind: "change",
-      title: "the legacy worker is stopped, and seen to be gone",
-      proves: "legacy ingests and trades nothing any more",
-      normal: "the pid file's process is gone, and no other worker of the checkout runs",
+      title: "the legacy worker is stopped",
+      proves: "legacy no longer ingests or trades",
+      normal: "the process in the pid file has exited, and no other worker runs from the checkout",
       look: [commands.seeLegacyWorker],
-      otherwise: [
-        "stop by hand what is named, after looking what it is",
-        commands.run,
-        `or go back: ${commands.rollBack}`,
-      ],
+      otherwise: ["Identify each reported process, then stop it manually.", commands.run, orRollBack],
       downtime: settings.handoverDowntime,
       perform: (context) => stopLegacyWorker(context, settings),
     },
     {
       id: "give-worker",
       kind: "change",
-      title: "the worker is Nomad's",
+      title: "the worker is handed over to Nomad",
       proves: "Nomad's worker holds the lease",
-      normal: "it has the lease a second or two after the owner changed",
+      normal: "it acquires the lease within seconds",
       look: [commands.lease],
-      otherwise: [commands.why, `or go back: ${commands.rollBack}`],
+      otherwise: [commands.why, orRollBack],
       downtime: settings.handoverDowntime,
       perform: async ({ world, signal }) =>
         judgeHandover(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
@@ -119,20 +115,20 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: "exactly one worker runs, and it is Nomad's",
       proves: "nothing is traded or ingested twice",
-      normal: "one worker, by allocations, lease, processes on every machine and connections to the exchange",
+      normal: "allocations, lease, process lists and exchange connections all show one worker",
       look: [commands.lease, commands.seeLegacyWorker],
-      otherwise: [`go back at once: ${commands.rollBack}`],
+      otherwise: [`Roll back immediately: \`${commands.rollBack}\``],
       perform: async ({ world }) =>
         judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings),
     },
     {
       id: "switch-traffic",
       kind: "change",
-      title: "the gateway sends users to Nomad",
-      proves: "real requests are answered by Nomad's services, and by no other",
-      normal: "all requests land on Nomad, none fails",
+      title: "the gateway routes traffic to Nomad",
+      proves: "only Nomad's services serve requests",
+      normal: "every request reaches Nomad and succeeds",
       look: [commands.status],
-      otherwise: [`go back: ${commands.rollBack}`],
+      otherwise: [commands.rollBack],
       async perform(context) {
         await context.world.setSwitch("traffic", "nomad");
         const outcome = await landOn(context, "nomad", settings);
@@ -152,13 +148,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       id: "open-sections",
       kind: "change",
       title: "the Gold and Crypto sections are open",
-      proves: "their pages answer, with the pairs of the market catalog",
-      normal: "every route answers, every pair is listed",
+      proves: "their pages serve the market catalog's pairs",
+      normal: "every route responds, and every pair is listed",
       look: [commands.sections],
-      otherwise: [
-        "compare the frontend image's pairs with the environment's market catalog",
-        `or go back: ${commands.rollBack}`,
-      ],
+      otherwise: ["Compare the frontend image's pairs with the environment's market catalog.", orRollBack],
       async perform({ world, signal }) {
         await world.setSwitch("sections", "open");
         return pollUntil(
@@ -171,15 +164,15 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
     {
       id: "watch",
       kind: "check",
-      title: `nothing calls for a roll-back for ${settings.watch.toString()}`,
-      proves: "the new stack holds under everyday load, with legacy kept ready",
+      title: `no rollback trigger fails for ${settings.watch.toString()}`,
+      proves: "the platform is stable under normal load, with legacy on standby",
       normal: `the worker runs with fresh data (failover budget: ${BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
       look: [commands.status],
       otherwise: [
-        `when a trigger failed: ${commands.rollBack}`,
-        "when the guardian is silent: its job, gvfx-guardian",
-        `when the failover budget is exceeded: ${commands.why}`,
-        `when the guardian is of an older release: ${commands.deploy("cutover")}`,
+        `If a trigger failed: \`${commands.rollBack}\``,
+        "If the guardian is silent, check the job `gvfx-guardian`.",
+        `If the failover budget is exceeded: \`${commands.why}\``,
+        `If the guardian is outdated: \`${commands.deploy("cutover")}\``,
         commands.run,
       ],
       perform: (context) => watch(context, settings),
@@ -188,11 +181,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       id: "retire-legacy",
       kind: "change",
       title: "legacy's API and frontend are stopped",
-      proves: "nobody uses legacy any more, while it can still be started",
-      normal:
-        "the traffic, the worker and its data pass a last check; then nothing of legacy runs, and users notice nothing",
+      proves: "legacy is unused, but can be restarted",
+      normal: "traffic, worker and data pass a final check, then legacy stops with no failed request",
       look: [commands.status, commands.seeLegacyWorker],
-      otherwise: [commands.run, `or go back: ${commands.rollBack}`],
+      otherwise: [commands.run, orRollBack],
       async perform(context) {
         // Part of this step, because a run that was killed here resumes without the watch.
         await context.world.recordWatch("none");
@@ -207,9 +199,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
           ? {
               ...outcome,
               detail:
-                `${outcome.detail}. Legacy can be started again, and the way back is open: ${commands.rollBack}. ` +
-                `Keep it so until you are sure that you will never need it; ` +
-                `only then set legacy.retired = true in the environment file, and ${commands.deploy("cutover")}`,
+                `${outcome.detail}. Rollback is still possible: ${commands.rollBack}. ` +
+                `Once you no longer need it, set legacy.retired = true in the environment file, then run: ${commands.deploy("cutover")}`,
             }
           : outcome;
       },
@@ -219,33 +210,37 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
 
 async function dataMoved({ world }: Context, { commands }: CutoverSettings) {
   const { verdict, snapshot } = await world.dataMove();
-  if (verdict !== "pass") return fail(`the gate data-move says ${verdict ?? "nothing"}`, commands.move);
+  if (verdict !== "pass")
+    return fail(
+      `the gate data-move has ${verdict === undefined ? "no verdict" : `the verdict ${verdict}`}`,
+      commands.move,
+    );
   const urls = await world.legacy.convexUrls();
   if (urls.size === 0)
     return inconclusive(
-      "no legacy process is running, so nothing shows which Convex legacy uses",
+      "no legacy process is running, so legacy's CONVEX_URL cannot be checked",
       "start the legacy API and worker, or correct their pid files",
     );
   const others = [...urls].filter(([, url]) => url !== "unknown" && url !== world.convexUrl);
   if (others.length > 0)
     return fail(
       `legacy does not use the platform's Convex (${world.convexUrl}): ${others.map(([process, url]) => `${process} has ${url}`).join(", ")}`,
-      `restart what is named with the env files that the move wrote, see: ${commands.moveStatus}`,
+      `restart those processes with the env files that the move wrote; see: ${commands.moveStatus}`,
     );
   const hidden = [...urls].filter(([, url]) => url === "unknown").map(([process]) => process);
   if (hidden.length > 0)
     return inconclusive(
       `the legacy host does not show which Convex ${hidden.join(", ")} uses`,
-      "let the SSH user be the one that the processes run as",
+      "connect over SSH as the user that owns the processes",
     );
   if (snapshot === undefined || !(await world.snapshotKept(snapshot)))
     return fail(
-      `the move's snapshot${snapshot === undefined ? "" : ` ${snapshot}`} is not there or not whole, and it is the way back of the data`,
-      `see where it was kept: ${commands.moveStatus}; or keep a new one: gvfx data export --from legacy`,
+      `the move's snapshot${snapshot === undefined ? "" : ` ${snapshot}`} is missing or corrupt, and a data rollback needs it`,
+      `locate the move: ${commands.moveStatus}; or create a new snapshot: gvfx data export --from legacy`,
     );
   return {
     verdict: "pass" as const,
-    detail: `one Convex, ${world.convexUrl}; the snapshot ${snapshot} is whole`,
+    detail: `one Convex, ${world.convexUrl}; the snapshot ${snapshot} is intact`,
     facts: { snapshot },
   };
 }
@@ -259,15 +254,15 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
   if (before.strangers.length > 0)
     return markUnchanged(
       fail(
-        `workers of the legacy checkout run that no pid file names: ${before.strangers.join("; ")}`,
-        "see what they are, and stop them by hand",
+        `workers without a pid file are running from the legacy checkout: ${before.strangers.join("; ")}`,
+        "identify them, and stop them manually",
       ),
     );
   if (before.running !== undefined && !before.ours)
     return markUnchanged(
       fail(
         `the worker's pid file names ${before.running}, which is not the worker: nothing was stopped`,
-        `see which worker runs: ${commands.seeLegacyWorker}; and remove the pid file when none does`,
+        `check which worker runs: ${commands.seeLegacyWorker}; if none does, remove the pid file`,
       ),
     );
   if (before.running !== undefined) {
@@ -277,12 +272,12 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
   const after = await world.legacy.worker();
   if (after.running !== undefined || after.strangers.length > 0)
     return fail(
-      `a legacy worker runs still or again: ${[after.running, ...after.strangers].filter(Boolean).join("; ")}`,
-      "something restarts it (a supervisor, cron): turn that off first",
+      `a legacy worker is still running, or was restarted: ${[after.running, ...after.strangers].filter(Boolean).join("; ")}`,
+      "disable the supervisor or cron job that restarts it",
     );
   return {
     verdict: "pass" as const,
-    detail: before.running === undefined ? "none ran" : `${before.running} is gone`,
+    detail: before.running === undefined ? "none was running" : `${before.running} has exited`,
     facts: { stopped: before.running !== undefined },
   };
 }
@@ -304,14 +299,14 @@ export async function landOn(
   );
   const facts = { requests, failed, landed: bySide[side] };
   if (failed > 0)
-    return { ...fail(`${failed} of ${requests} requests failed`, `see the gateway: ${commands.smoke}`), facts };
-  if (requests === 0) return { ...inconclusive("no request was made", "run the same command again"), facts };
+    return { ...fail(`${failed} of ${requests} requests failed`, `check the gateway: ${commands.smoke}`), facts };
+  if (requests === 0) return { ...inconclusive("no request was sent", "run the same command again"), facts };
   if (bySide[side] === requests)
-    return { verdict: "pass" as const, detail: `all ${requests} requests were answered by ${side}`, facts };
+    return { verdict: "pass" as const, detail: `all ${requests} requests were served by ${side}`, facts };
   return {
     ...fail(
-      `${requests - bySide[side]} of ${requests} requests were not answered by ${side}, ${SWITCHED_WITHIN_MS / 1_000} s after it was switched to`,
-      "a gateway has not heard of the switch: see the job gvfx-gateway on both nodes",
+      `${requests - bySide[side]} of ${requests} requests were not served by ${side}, ${SWITCHED_WITHIN_MS / 1_000} s after the switch`,
+      "a gateway has not applied the switch: check the job gvfx-gateway on both nodes",
     ),
     facts,
   };

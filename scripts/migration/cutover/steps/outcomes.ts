@@ -15,28 +15,27 @@ export function judgeHandover(result: GiveResult, { commands }: CutoverSettings)
     case "already":
       return { verdict: "pass", detail: result.status.runs };
     case "refused":
-      if (result.why === "no-key")
-        return fail("the key of the worker's owner does not exist", commands.deploy("cutover"));
+      if (result.why === "no-key") return fail("the worker-owner key does not exist", commands.deploy("cutover"));
       if (result.why === "legacy-runs")
         return fail(`the legacy worker still runs: ${result.workers.join(", ")}`, commands.seeLegacyWorker);
       return fail(
         result.why === "legacy-unproven"
-          ? `nothing shows that the legacy worker is stopped (owner: ${result.found})`
+          ? `could not verify that the legacy worker is stopped (owner: ${result.found})`
           : `another client gave the worker to ${result.found ?? "nobody"} at the same moment`,
-        `see who has it: ${commands.lease}`,
+        `check the owner: ${commands.lease}`,
       );
     case "not-taken":
       return fail(
         (
-          `the owner is set, and nobody took the lease within ${(result.waitedMs / 1_000).toFixed(0)} s: no worker runs. ` +
+          `the owner is set, but no worker acquired the lease within ${(result.waitedMs / 1_000).toFixed(0)} s: no worker runs. ` +
           `${result.status?.runs ?? ""}${result.lastError ? ` (${result.lastError.message})` : ""}`
         ).trim(),
-        `see why: ${commands.why}; or give it back: ${commands.rollBack}`,
+        `find the cause: ${commands.why}; or roll back: ${commands.rollBack}`,
       );
     case "taken-back":
       return fail(
         `during the wait, another client gave the worker to ${result.found ?? "nobody"}`,
-        `see who has it: ${commands.lease}`,
+        `check the owner: ${commands.lease}`,
       );
     case "interrupted":
       return inconclusive("interrupted", `run the same command again: ${commands.run}`);
@@ -61,22 +60,22 @@ export function judgeSingleWorker(
     )
     .join("; ");
   const wrong = seen.filter((writer) => writer.side !== side);
-  const stop = `stop the one that must not run (legacy: by its pid file; ${commands.seeLegacyWorker}), see: ${commands.lease}; or go back: ${commands.rollBack}`;
+  const stop = `stop the extra worker (legacy's by its pid file; ${commands.seeLegacyWorker}), then check: ${commands.lease}; or roll back: ${commands.rollBack}`;
   if (seen.length > 1 || wrong.length > 0)
-    return { ...fail(`${seen.length} workers run, and exactly one of ${side} must: ${where}`, stop), facts };
+    return { ...fail(`${seen.length} workers run, expected exactly one on ${side}: ${where}`, stop), facts };
   if (hidden.length > 0)
     return {
       ...inconclusive(
-        `not every machine could be looked at: ${hidden.join("; ")}`,
-        "mend the way there (ssh), and run the same command again",
+        `not every machine could be checked: ${hidden.join("; ")}`,
+        "fix SSH access, and run the same command again",
       ),
       facts,
     };
   if (seen.length === 0 || holder !== side)
     return {
       ...fail(
-        `${seen.length === 0 ? "no worker runs" : `the lease is held by ${holder ?? "nobody"}`}, and exactly one of ${side} must have it`,
-        `see why: ${commands.why}; ${commands.lease}`,
+        `${seen.length === 0 ? "no worker runs" : `the lease is held by ${holder ?? "nobody"}`}; expected one worker on ${side} that holds the lease`,
+        `find the cause: ${commands.why}; ${commands.lease}`,
       ),
       facts,
     };

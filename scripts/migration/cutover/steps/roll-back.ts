@@ -13,16 +13,16 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
     {
       id: "take-worker",
       kind: "change",
-      title: "Nomad's worker is gone",
-      proves: "Nomad ingests and trades nothing any more",
-      normal: "the lease is given back within a second or two",
+      title: "Nomad's worker is stopped",
+      proves: "Nomad no longer ingests or trades",
+      normal: "the lease is released within seconds",
       look: [commands.lease],
       otherwise: [commands.why, commands.rollBack],
       async perform({ world, signal, claim }) {
         // What legacy's worker has already stays its own: taking it away would stop the only one.
         if ((await world.switches()).owner === "legacy") {
           const stopped = await checkNomadStopped(world, settings);
-          return markUnchanged(stopped.verdict === "pass" ? pass("the owner is legacy already") : stopped);
+          return markUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
         }
         await claim?.beginDowntime("take-worker", settings.handoverDowntime);
         await world.lease.giveToNobody(signal);
@@ -35,9 +35,9 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       restoresLegacy: true,
       title: "the legacy worker runs",
       proves: "legacy ingests and trades again",
-      normal: "it is there a few seconds after it was started",
+      normal: "its process appears within seconds",
       look: [commands.seeLegacyWorker, commands.lease],
-      otherwise: ["see its log on the legacy host", commands.rollBack],
+      otherwise: ["Check its log on the legacy host.", commands.rollBack],
       downtime: settings.handoverDowntime,
       async perform({ world, signal }) {
         // First the owner, then its worker: one that was started before could run beside another's.
@@ -52,7 +52,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
               verdict: "pass",
               detail: `${running} runs, without the lease; the owner is legacy, so Nomad's does not`,
             }
-          : fail("the legacy worker was started, and is not there", "see its log on the legacy host");
+          : fail("the legacy worker was started, but is not running", "check its log on the legacy host");
       },
     },
     {
@@ -60,10 +60,10 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       kind: "change",
       restoresLegacy: true,
       title: "legacy's API and frontend run",
-      proves: "there is something to send users to",
-      normal: "both answer",
+      proves: "legacy can serve traffic",
+      normal: "both respond",
       look: [`${commands.smoke} --side legacy`],
-      otherwise: ["see their logs on the legacy host", commands.rollBack],
+      otherwise: ["Check their logs on the legacy host.", commands.rollBack],
       async perform({ world, signal }) {
         await world.legacy.start("api");
         await world.legacy.start("frontend");
@@ -74,13 +74,13 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       id: "traffic-back",
       kind: "change",
       restoresLegacy: true,
-      title: "the gateway sends users to legacy",
-      proves: "real requests are answered by legacy, and by no other",
-      normal: "all requests land on legacy, none fails",
+      title: "the gateway routes traffic to legacy",
+      proves: "only legacy serves requests",
+      normal: "every request reaches legacy and succeeds",
       look: [commands.status],
       otherwise: [
-        "see the job gvfx-gateway on both nodes",
-        "if a node is down: worker and traffic are already back, but this check passes only after the node has returned or was replaced",
+        "Check the job `gvfx-gateway` on both nodes.",
+        "If a node is down, legacy already has the worker and the traffic, but this check fails until the node recovers or is replaced.",
         commands.rollBack,
       ],
       async perform(context) {
@@ -94,9 +94,9 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
     {
       id: DATA_BACK,
       kind: "change",
-      title: "legacy has its own data back",
-      proves: "legacy writes into its own Convex, as before the move",
-      normal: "what was written since the move is kept in a file, and given up",
+      title: "the data move is undone (only with --data)",
+      proves: "legacy writes to its own Convex again",
+      normal: "writes since the move are exported to a file, then discarded",
       look: [commands.moveStatus],
       otherwise: [commands.rollBack],
       perform: ({ world, signal, claim }) => world.dataBack(signal, claim),
@@ -104,9 +104,9 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
     {
       id: "legacy-serves",
       kind: "check",
-      title: "legacy serves, and exactly one worker runs",
-      proves: "everything is as it was before the cutover",
-      normal: "one worker, legacy's; every request lands on legacy",
+      title: "legacy serves traffic, and exactly one worker runs",
+      proves: "the cutover is fully reverted",
+      normal: "only legacy's worker runs, and every request reaches legacy",
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [commands.rollBack],
       async perform(context) {
@@ -133,14 +133,14 @@ async function checkNomadStopped(world: CutoverWorld, { commands }: CutoverSetti
   const nomads = seen.filter(({ side }) => side === "nomad");
   if (nomads.length > 0)
     return fail(
-      `Nomad's worker runs still: ${nomads.map(({ where }) => where).join("; ")}`,
-      `see why: ${commands.why}`,
+      `Nomad's worker is still running: ${nomads.map(({ where }) => where).join("; ")}`,
+      `find the cause: ${commands.why}`,
     );
   if ((await world.lease.holder()) === "nomad")
     return fail("Nomad's worker still holds the lease", `wait until it is released: ${commands.lease}`);
   return pass(
     hidden.length > 0
-      ? `nobody holds the lease (not looked at: ${hidden.join("; ")})`
+      ? `nobody holds the lease (not checked: ${hidden.join("; ")})`
       : "nobody holds the lease, and no allocation's worker runs",
   );
 }

@@ -26,10 +26,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
   if (typeof since !== "string")
-    return inconclusive(
-      "the ledger does not say when users were sent to Nomad, so nobody knows how long it went well",
-      commands.status,
-    );
+    return inconclusive("the ledger has no time for the traffic switch, so the watch cannot be timed", commands.status);
   await world.recordWatch("none");
   const began = world.clock.now().getTime();
   let pendingSince: number | undefined;
@@ -66,7 +63,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
     const restarted = progress.breach
       ? ` (restarted by the outage at ${new Date(progress.breach.at).toISOString()})`
       : "";
-    const line = `${timeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian says pass"}`;
+    const line = `${timeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian reports pass"}`;
     if (line !== said) say((said = line));
     await world.clock.wait(
       waitingFor ? RECHECK_MS : Math.min(settings.watchEvery.milliseconds, Math.max(left, RECHECK_MS)),
@@ -78,12 +75,12 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
 function explainGuardian({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): Outcome {
   if (failing.length > 0)
     return fail(
-      `a roll-back trigger fails, as the guardian sees it: ${failing.join("; ")}`,
-      `roll back: ${commands.rollBack}; or, when that is over and you know why, restart the watch: ${commands.run}`,
+      `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
+      `roll back: ${commands.rollBack}; or, once the cause is found and resolved, restart the watch: ${commands.run}`,
     );
   return inconclusive(
-    `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}: nobody watched`,
-    `see its job, gvfx-guardian, and restart the watch: ${commands.run}`,
+    `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}, so that time is unmonitored`,
+    `check the job gvfx-guardian, and restart the watch: ${commands.run}`,
   );
 }
 
@@ -95,7 +92,7 @@ function findStop(
 ): Outcome | undefined {
   if (outdatedGuardian)
     return inconclusive(
-      "the guardian is of an older release and does not record whether the worker runs, so the time watched so far does not count",
+      "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
   // A breach before this run only restarts the watch, and the guardian gets time to see the operator's fix.

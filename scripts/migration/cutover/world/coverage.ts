@@ -13,10 +13,10 @@ export function coverageOutcome(
   return verdict === "fail"
     ? fail(
         `${bad.length} of ${cells.length} pairs and feeds lack data: ${detail}`,
-        `bring what has a past: ${backfill}; see all: ${again}`,
+        `backfill the feeds that have history: ${backfill}; full report: ${again}`,
       )
     : inconclusive(
-        `${bad.length} of ${cells.length} pairs and feeds could not be judged: ${detail}`,
-        `see all: ${again}`,
+        `${bad.length} of ${cells.length} pairs and feeds are inconclusive: ${detail}`,
+        `full report: ${again}`,
       );
 }

@@ -53,15 +53,15 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
   if (went !== undefined && !last)
     return markUnchanged(
       fail(
-        `legacy's data went with the move ${went}, which was made on another machine: ${folder} does not have it`,
-        "go back on the machine that has the move's folder, or copy that folder here",
+        `the data move ${went} ran on another machine: it is not in ${folder}`,
+        "roll back on the machine that has the move's folder, or copy that folder here",
       ),
     );
   if (!last)
     return markUnchanged(
       fail(
-        `no data move was begun on this machine (${folder}), so there is nothing here to undo`,
-        `go back on the machine that has the move's folder; see: ${commands.status}`,
+        `no data move was started on this machine (${folder}), so there is nothing to undo`,
+        `roll back on the machine that has the move's folder; see: ${commands.status}`,
       ),
     );
   const { id, journal } = last;
@@ -78,7 +78,7 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
   if (elsewhere.length > 0) return fail(elsewhere.join("; "), commands.undo);
   return pass(
     isUndone
-      ? `the data move ${id} is undone, and legacy writes into its own Convex`
-      : `legacy writes into its own Convex again, which has what was kept of it; what was written since the move ${id} is kept in ${last.folder}`,
+      ? `the data move ${id} is undone, and legacy writes to its own Convex`
+      : `legacy writes to its own Convex again, which matches the move's snapshot; writes since the move ${id} are saved in ${last.folder}`,
   );
 }

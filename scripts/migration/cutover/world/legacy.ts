@@ -45,7 +45,7 @@ export function legacySide({
       await there(startScript(startFrontend));
       if (!(await becomes(true)))
         throw new Error(
-          `legacy's frontend was started ("${startFrontend}") and does not answer at ${frontendUrl} on its host after ${FRONTEND_WITHIN_MS / 1_000} s; see its log there`,
+          `legacy's frontend was started ("${startFrontend}") but does not respond at ${frontendUrl} on its host after ${FRONTEND_WITHIN_MS / 1_000} s; check its log there`,
         );
     },
     async stop(): Promise<void> {
@@ -53,7 +53,7 @@ export function legacySide({
       await there(startScript(stopFrontend));
       if (!(await becomes(false)))
         throw new Error(
-          `legacy's frontend was stopped ("${stopFrontend}") and still answers at ${frontendUrl} on its host; see what runs there`,
+          `legacy's frontend was stopped ("${stopFrontend}") but still responds at ${frontendUrl} on its host; check which process listens there`,
         );
     },
   };

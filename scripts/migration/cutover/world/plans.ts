@@ -37,7 +37,7 @@ function reason(error: unknown): string {
   return (
     said.find((line) => line.startsWith("Error: "))?.slice("Error: ".length) ??
     said.at(-1) ??
-    `terraform ended with status ${error.status}`
+    `terraform exited with ${error.status}`
   );
 }
 

@@ -51,10 +51,10 @@ export async function preflightChecks({
     },
     {
       id: "legacy",
-      title: "legacy: its host answers",
+      title: "legacy: its host is reachable",
       outcome: await judged(async () => {
         const { running, strangers } = await legacy.worker();
-        return pass(`${running ?? "no worker runs"}${strangers.length > 0 ? `; besides ${strangers.join(", ")}` : ""}`);
+        return pass(`${running ?? "no worker runs"}${strangers.length > 0 ? `; also ${strangers.join(", ")}` : ""}`);
       }, `see: ${seeLegacy}`),
     },
     {
@@ -126,7 +126,7 @@ function known(addresses: readonly string[], legacy: string | undefined): Outcom
   return addresses.includes(legacy)
     ? pass(`${legacy} is one of ${addresses.length}`)
     : fail(
-        `legacy trades from ${legacy}, which egress.addresses does not have: the exchange may refuse the first order`,
+        `legacy trades from ${legacy}, which is not in egress.addresses: the exchange may refuse the first order`,
         "at the exchange, give the key every address of egress.addresses and legacy's; then add legacy's to the environment file",
       );
 }
@@ -134,17 +134,17 @@ function known(addresses: readonly string[], legacy: string | undefined): Outcom
 function quorum(leader: string, peers: readonly string[], servers: number): Outcome {
   if (leader === "") return fail("there is no leader", "see docs/runbooks/quorum-loss.md");
   return peers.length >= servers
-    ? pass(`${peers.length} servers, ${leader} leads`)
+    ? pass(`${peers.length} servers, leader ${leader}`)
     : fail(
-        `${peers.length} of ${servers} servers are voters: one more loss, and nothing is placed any more`,
-        "start the missing one, see docs/runbooks/node-loss.md",
+        `${peers.length} of ${servers} servers are voters: one more failure loses the quorum`,
+        "start the missing server; see docs/runbooks/node-loss.md",
       );
 }
 
 function nodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
   const problems = wanted.flatMap((name) => {
     const node = all.find(({ Name }) => Name === name);
-    if (!node) return [`${name} is not known`];
+    if (!node) return [`${name} is not registered`];
     return node.Status === "ready" && node.SchedulingEligibility === "eligible"
       ? []
       : [`${name} is ${node.Status}, ${node.SchedulingEligibility}`];
@@ -153,6 +153,6 @@ function nodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
     ? pass(wanted.join(", "))
     : fail(
         problems.join("; "),
-        "see docs/runbooks/node-loss.md; a node that was drained is opened by: nomad node eligibility -enable <node>",
+        "see docs/runbooks/node-loss.md; make a drained node eligible again: nomad node eligibility -enable <node>",
       );
 }

@@ -17,14 +17,12 @@ export function workerLease(sources: LeaseSources, commands: Commands): WorkerLe
     async assign(to) {
       const { owner } = await sources.readKeys();
       if (!owner)
-        throw new Error(
-          `the key of the worker's owner does not exist, so nothing can be given; deploy it: ${commands.deploy}`,
-        );
+        throw new Error(`the worker-owner key does not exist, so the owner cannot be set. Fix: ${commands.deploy}`);
       if (owner.value === to || (await sources.setOwner(to, owner.index))) return;
       const found = (await sources.readKeys()).owner?.value;
       if (found !== to)
         throw new Error(
-          `another client gave the worker to ${found ?? "nobody"} at the same moment; see who: ${commands.status}`,
+          `another client gave the worker to ${found ?? "nobody"} at the same moment; check: ${commands.status}`,
         );
     },
     async giveToNobody(signal) {
@@ -34,17 +32,17 @@ export function workerLease(sources: LeaseSources, commands: Commands): WorkerLe
           return;
         case "no-key":
           throw new Error(
-            `the key of the worker's owner does not exist, so nothing can be taken away; deploy it: ${commands.deploy}`,
+            `the worker-owner key does not exist, so the owner cannot be cleared. Fix: ${commands.deploy}`,
           );
         case "still-held":
           throw new Error(
             `the owner is nobody, and the lease is still held after ${Math.round(result.waitedMs / 1_000)} s: ` +
-              `its worker ends by its own deadline at the latest; see who: ` +
+              `its worker stops by its own deadline at the latest; check: ` +
               `${commands.status}${result.lastError ? ` (${result.lastError.message})` : ""}`,
           );
         case "set-again":
           throw new Error(
-            `during the wait for the lease, another client gave the worker to ${result.found ?? "nobody"}; see who: ${commands.status}`,
+            `during the wait for the lease, another client gave the worker to ${result.found ?? "nobody"}; check: ${commands.status}`,
           );
         case "interrupted":
           throw new Interrupted("interrupted during the wait for the lease");

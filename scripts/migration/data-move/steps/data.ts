@@ -21,7 +21,7 @@ export const exportData: Step<"export"> = {
     if (problems.length > 0) throw refusal(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
     if (!report.files)
       throw refusal([
-        `${path} holds no files (_storage), although it was exported with them: the model artefacts would be lost; repeat, and see the CLI's output above`,
+        `${path} holds no files (_storage), although it was exported with them: the model artefacts would be lost. Fix: check the Convex CLI's output above, and retry`,
       ]);
     const { counts } = fact("quiet");
     const exported = new Map(report.tables.map(({ name, documents }) => [name, documents]));
@@ -120,7 +120,7 @@ export const closeRuns: Step<"close-runs"> = {
     const closed = await world.target.closeRuns();
     if (closed > 0)
       say(
-        `${closed} ingestion run${closed === 1 ? " that was" : "s that were"} running when the worker stopped ${closed === 1 ? "is" : "are"} ended now ("closed by data import")`,
+        `${closed} ingestion run${closed === 1 ? " that was" : "s that were"} running when the worker stopped ${closed === 1 ? "is" : "are"} now closed ("closed by data import")`,
       );
     return { closed };
   },
@@ -128,7 +128,7 @@ export const closeRuns: Step<"close-runs"> = {
 
 export const moveTimescale: Step<"timescale"> = {
   id: "timescale",
-  title: "Move the database of TIMESCALE_URL",
+  title: "Copy the TIMESCALE_URL database",
   phase: "freeze",
   undoneLate: true,
   async run({ world, fact, progress }) {
@@ -156,7 +156,7 @@ export const moveTimescale: Step<"timescale"> = {
     if (!maybe("preflight")?.timescale || left() || !timescale) return;
     const inUse = await databaseInUse(context, await timescale.targetUrl());
     if (inUse.length > 0)
-      throw refusal(inUse, `The platform's database was not emptied. Then go on: ${settings.commands.undo}`);
+      throw refusal(inUse, `The platform's database was not emptied. Then resume: ${settings.commands.undo}`);
     await timescale.clear();
     // Also where they were empty: the app makes its tables when it starts, and not again.
     const before = maybe("keep-target")?.database;
@@ -178,7 +178,7 @@ async function compareDatabases(
       : [
           `the database of TIMESCALE_URL: ${table}: ` +
             `rows before ${one?.rows ?? "none"}, ` +
-            `after ${other?.rows ?? "none"}${one && other && one.rows === other.rows ? ", with other contents" : ""}`,
+            `after ${other?.rows ?? "none"}${one && other && one.rows === other.rows ? ", with different contents" : ""}`,
         ];
   });
   return { wrong, tables: tables.length, rows: [...platform.values()].reduce((sum, { rows }) => sum + rows, 0) };
@@ -205,8 +205,8 @@ export async function stillAsExported(
     throw refusal(
       listed(changed),
       `Legacy's data was changed after it was copied, so the copy is out of date. ` +
-        `Another client writes into it although worker and API are stopped. ` +
-        `Find that client, and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,
+        `Another client writes to it although worker and API are stopped. ` +
+        `Find that client, and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     );
   await rm(again, { force: true });
 }

@@ -13,7 +13,7 @@ const ASK_ORDERS_EVERY_MS = 5_000;
 /** A supervisor starts a process again within a second or two. */
 const COMES_BACK_WITHIN_MS = 3_000;
 const COMES_BACK =
-  "a supervisor or a cron job starts it again; stop that, or name a command that stops it (legacy.commands.stopWorker, stopApi)";
+  "a supervisor or a cron job restarts it. Fix: disable that, or configure a stop command (legacy.commands.stopWorker, stopApi)";
 /** The API listens within two seconds; a busy host takes longer. */
 const HEALTHY_WITHIN_MS = 60_000;
 const LOOK_EVERY_MS = 1_000;
@@ -21,7 +21,7 @@ const LOOK_EVERY_MS = 1_000;
 /** A step of its own, before the switch is changed: a second attempt at halting would find trading halted. */
 export const noteTrading: Step<"note-trading"> = {
   id: "note-trading",
-  title: "Note the kill switch",
+  title: "Record the kill switch's state",
   phase: "freeze",
   async run({ world, settings, options, say }) {
     const { api } = world;
@@ -36,7 +36,7 @@ export const noteTrading: Step<"note-trading"> = {
         world.host.inspect(),
       ]);
       if (switchesOn(values, host).some(({ key }) => key === RL_OPS_KEY)) throw refusal([tradesAllTheSame]);
-      say(`there is no kill switch to throw: ${error.message}`);
+      say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
   },
@@ -46,29 +46,29 @@ export const noteTrading: Step<"note-trading"> = {
 export const tradesAllTheSame =
   `--app-cannot-trade states that this app keeps no agents, but ${RL_OPS_KEY} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
-  `Such an app keeps agents, and would go on trading during the move. ` +
-  `Leave the option out and mend the API's store (backend-api.log there). ` +
-  `If the app is not to trade, switch ${RL_OPS_KEY} off and restart worker and API`;
+  `Such an app keeps agents, and would keep trading during the move. ` +
+  `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
+  `If the app should not trade, switch ${RL_OPS_KEY} off and restart worker and API`;
 
 /** What an operator does about a kill switch that cannot be read. */
 export function unreadable({ message }: TradingImpossible): string {
   return (
-    `the app's kill switch cannot be read (${message}), so trading cannot be halted by it. ` +
-    `See the API's log (backend-api.log) on the legacy host, and mend its store. ` +
-    `An app whose TIMESCALE_RL_OPS_ENABLED is off keeps no agents and cannot trade: if that is so, state it by --app-cannot-trade`
+    `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
+    `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +
+    `An app whose TIMESCALE_RL_OPS_ENABLED is off keeps no agents and cannot trade: in that case, pass --app-cannot-trade`
   );
 }
 
 export const haltTrading: Step<"halt-trading"> = {
   id: "halt-trading",
-  title: "Throw the kill switch of every agent",
+  title: "Enable every agent's kill switch",
   phase: "freeze",
   async run({ world: { api }, fact, move }) {
     for (const agent of fact("note-trading").agents)
       await api.setKillSwitch(agent, { enabled: true, reason: reasonOf(move) });
     if (fact("note-trading").killSwitch && !(await api.killSwitch()).enabled)
       throw new Error(
-        "the API took the kill switch, and its stored configuration says that it is off; look at the API's log on the legacy host, and repeat",
+        "the API accepted the kill switch, but its stored configuration shows that it is off. Fix: check the API's log on the legacy host, and retry",
       );
     return {};
   },
@@ -101,8 +101,8 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
   }
   if (emergency)
     say(
-      `the kill switch was thrown since the thaw for another reason than the move's (${emergency.reason ?? "none is given"}), ` +
-        `and stays on; the operator who threw it has to switch it off`,
+      `the kill switch was enabled after the thaw for another reason (${emergency.reason ?? "none is given"}), ` +
+        `and stays on; the operator who enabled it has to switch it off`,
     );
   for (const agent of noted.agents) await world.api.setKillSwitch(agent, emergency ?? noted.killSwitch);
   const stored = await world.api.killSwitch();
@@ -132,28 +132,28 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
   try {
     await api.healthy();
     reachedApi = true;
-    if (noted?.impossible != null) say(`there is no kill switch to throw: ${noted.impossible}`);
+    if (noted?.impossible != null) say(`there is no kill switch to enable: ${noted.impossible}`);
     else emergency = await throwAgain(context);
-    await settleOrders(context, `take the undo up again: ${settings.commands.undo}`);
+    await settleOrders(context, `resume the undo: ${settings.commands.undo}`);
     return emergency;
   } catch (error) {
     if (signal.aborted) throw error;
     const why = (error as Error).message;
     // The move's own kill switch is on until its last steps: nobody has traded since the freeze.
     if (context.attempts("resume-trading") === 0) {
-      say(`the legacy API does not answer (${why}); trading is halted since the freeze, and stays so`);
+      say(`the legacy API does not respond (${why}); trading has been halted since the freeze, and stays halted`);
       return emergency;
     }
     if (byHand) {
       say(
-        `the legacy API could not halt trading or reconcile open orders (${why}); going on, since you state that both are done by hand`,
+        `the legacy API could not halt trading or reconcile open orders (${why}); continuing, because you confirmed that you did both manually`,
       );
       return emergency;
     }
     const problem =
-      `${why}\n  Nothing was stopped yet: legacy's own Convex knows nothing of orders since the thaw. ` +
-      `Mend that (the legacy API's log is backend-api.log), and repeat; ` +
-      `or halt trading and settle or cancel every open order at the exchange by hand, and state that: ` +
+      `${why}\n  Nothing was stopped yet: legacy's own Convex has no record of orders since the thaw. ` +
+      `Fix: resolve that (see backend-api.log on the legacy host), and retry; ` +
+      `or halt trading and settle or cancel every open order at the exchange manually, then run: ` +
       `${settings.commands.undo} ${HALTED_BY_HAND}`;
     throw new UserError(problem, { problems: [problem], unchanged: !reachedApi });
   }
@@ -169,7 +169,7 @@ async function throwAgain({ world: { api }, maybe, move }: StepContext): Promise
   for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
     await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: reasonOf(move) });
   if (!(await api.killSwitch()).enabled)
-    throw new Error("the API took the kill switch, and its stored configuration says that it is off");
+    throw new Error("the API accepted the kill switch, but its stored configuration shows that it is off");
   return emergency;
 }
 
@@ -177,7 +177,7 @@ export const orders: Step<"orders"> = {
   id: "orders",
   title: "Reconcile open orders with the exchange",
   phase: "freeze",
-  run: async (context) => ({ reconciled: await settleOrders(context, "take the move up again, or undo it") }),
+  run: async (context) => ({ reconciled: await settleOrders(context, "resume the move, or undo it") }),
 };
 
 /** @param next what to do once the orders are settled. @returns how many were open. @throws UserError when some still are after the time for it */
@@ -192,7 +192,7 @@ async function settleOrders({ world, settings, say, signal }: StepContext, next:
     if (world.clock.now().getTime() >= until)
       throw refusal([await openOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
     say(
-      `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be asked of the exchange)` : ""}`,
+      `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be queried at the exchange)` : ""}`,
     );
     await world.clock.wait(ASK_ORDERS_EVERY_MS, signal);
   }
@@ -209,7 +209,7 @@ async function openOrders(
   const list = trades
     .map(({ id, instrument, side, status, mode }) => `\n      ${id}  ${instrument} ${side} ${status} (${mode})`)
     .join("");
-  return `${checked} order${checked === 1 ? " is" : "s are"} still open after ${waited}${errors > 0 ? `, ${errors} of which the exchange could not be asked about` : ""}: the other Convex would not know how they end. Trading is halted, nothing is stopped. Settle or cancel them (POST /trades/<id>/cancel, or at the exchange) and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`;
+  return `${checked} order${checked === 1 ? " is" : "s are"} still open after ${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: the other Convex would miss their outcome. Trading is halted; no process was stopped. Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`;
 }
 
 export const stop: Step<"stop"> = {
@@ -231,17 +231,17 @@ export const stop: Step<"stop"> = {
     const running = maybe("preflight")?.running ?? [];
     // The platform's Convex is emptied after this: nobody may be left on it.
     const files = await filesElsewhere(context);
-    if (files.length > 0) throw refusal(files, `Nothing was started. Then go on: ${settings.commands.undo}`);
+    if (files.length > 0) throw refusal(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
     // Legacy's own Convex still has the runs that the freeze cut off. They would block the app's ingest for half an hour.
     if ((await world.host.inspect()).writers.worker.running === undefined)
       await world.source
         .closeRuns()
-        .catch((error: Error) => say(`runs that count as running were left: ${error.message}`));
+        .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
     await startWriters(context, running);
     if (running.includes("api")) await untilHealthy(world, signal);
     await requireRunning(world, running);
     const writers = await writersElsewhere(context);
-    if (writers.length > 0) throw refusal(writers, `Then go on: ${settings.commands.undo}`);
+    if (writers.length > 0) throw refusal(writers, `Then resume: ${settings.commands.undo}`);
   },
 };
 
@@ -261,7 +261,7 @@ export async function requireStopped({ host, api }: World, when: string): Promis
   );
   if (answers)
     throw refusal([
-      `no process of the legacy API runs on its host, but its port still answers: another program serves it, and may write. Find out which program listens there`,
+      `no process of the legacy API runs on its host, but its port still responds: another program serves it, and may write. Find out which program listens there`,
     ]);
 }
 
@@ -277,13 +277,13 @@ export async function untilHealthy({ api, clock }: World, signal: AbortSignal): 
   );
   if (problem !== undefined)
     throw new Error(
-      `the legacy API is not healthy after ${HEALTHY_WITHIN_MS / 1_000} s (${problem}); see its log on the legacy host (backend-api.log), and repeat`,
+      `the legacy API is not healthy after ${HEALTHY_WITHIN_MS / 1_000} s (${problem}). Fix: check backend-api.log on the legacy host, and retry`,
     );
 }
 
 export const quiet: Step<"quiet"> = {
   id: "quiet",
-  title: "See that nobody writes any more",
+  title: "Verify that writes have stopped",
   phase: "freeze",
   async run({ world, settings, signal }) {
     const before = await seen(world);
@@ -331,11 +331,11 @@ export async function requireFrozen({ world, fact, settings }: StepContext): Pro
   const anew = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireStopped(
     world,
-    `during the freeze: what it writes is not in the copy. Find out what started it, and begin anew: ${anew}`,
+    `during the freeze: what it writes is not in the copy. Find out what started it, and start over: ${anew}`,
   );
   const changes = changesBetween(fact("quiet"), await seen(world));
   if (changes.length > 0)
     throw refusal([
-      `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Begin anew: ${anew}`,
+      `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${anew}`,
     ]);
 }

@@ -20,7 +20,7 @@ import { PROGRAMS, WRITERS, describeUnknownConvex, type HostStatus } from "../..
 
 export const preflight: Step<"preflight"> = {
   id: "preflight",
-  title: "Look before anything is changed",
+  title: "Run the preflight checks",
   phase: "prepare",
   readOnly: true,
   async run(context) {
@@ -87,8 +87,8 @@ export async function runPreflight({
     look("the platform's Convex", () => convexOf(world.target)),
     look("Consul's keys", () => world.keys.owners()),
     look("Consul's evidence", () => world.keys.evidence()),
-    look("free space here", () => world.snapshots.freeBytes()),
-    look("the rights of Consul's token", async () => {
+    look("local disk space", () => world.snapshots.freeBytes()),
+    look("the Consul token's permissions", async () => {
       const keys = await world.keys.unwritable();
       if (keys.length > 0)
         problems.push(
@@ -99,10 +99,10 @@ export async function runPreflight({
     look("the new CONVEX_URL", async () => {
       if (!(await world.host.reaches(`${settings.convexUrl}/version`)))
         problems.push(
-          `the legacy host does not reach ${settings.convexUrl}, which is to be its CONVEX_URL (dataMove.convexUrl): ` +
+          `the legacy host cannot reach ${settings.convexUrl}, its new CONVEX_URL (dataMove.convexUrl): ` +
             `it could not write there after the move. ` +
-            `See on that host: curl ${settings.convexUrl}/version; ` +
-            `use an address instead of a name when Consul's names are not resolved there`,
+            `Fix: check on that host: curl ${settings.convexUrl}/version; ` +
+            `use an address instead of a name if it cannot resolve Consul's names`,
         );
       // Whether it is the same is proven after the import.
       else await foundFromHost({ world, settings }, false);
@@ -123,20 +123,20 @@ export async function runPreflight({
     );
     if (world.timescale && stale.length > 0)
       problems.push(
-        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} another database in ${TIMESCALE_KEY} than the env files give: the move would take other data than is in use; make them equal (its unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
+        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ${TIMESCALE_KEY} than the env files, so the move would copy the wrong database. Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
       );
     problems.push(...(await timescaleProblems(timescale, files, world, look, options.replaceEverything)));
   }
   if (options.appCannotTrade && timescale.some(({ key }) => key === RL_OPS_KEY)) problems.push(tradesAllTheSame);
   if (source && total(source.counts) === 0)
     problems.push(
-      `legacy's Convex (${world.source.address}) has no row at all: it is the wrong one, or was emptied; correct legacy.convexUrl`,
+      `legacy's Convex (${world.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,
     );
   const targetRows = target ? total(target.counts) : 0;
   if (targetRows > 0 && !options.replaceEverything)
     problems.push(
-      `the platform's Convex holds rows already (${largest(target!.counts)}), which the import would replace. ` +
-        `If they may go (they are kept in a file here first): --replace-everything`,
+      `the platform's Convex already has rows (${largest(target!.counts)}), which the import would replace. ` +
+        `To replace them (they are backed up to a local file first): --replace-everything`,
     );
   const variables: string[] = [];
   for (const [name, value] of source?.variables ?? []) {
@@ -144,18 +144,18 @@ export async function runPreflight({
     if (there === undefined) variables.push(name);
     else if (there !== value)
       problems.push(
-        `Convex's environment variable ${name} has another value in the platform's Convex than in legacy's; make them equal in either, here in the platform's (for legacy's, its address ${world.source.address} and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" npx convex env set ${name}`,
+        `Convex's environment variable ${name} differs between the platform's Convex and legacy's. Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" npx convex env set ${name}`,
       );
   }
   if (owners) problems.push(...ownerProblems(owners, settings));
   for (const [where, bytes] of [
-    ["here", free],
+    ["on this machine", free],
     ["on the legacy host", host?.freeBytes],
   ] as const) {
     if (bytes !== undefined && bytes < settings.room.bytes)
       problems.push(
         `${gib(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
-          `an export that fills the disk would fail during the freeze; make room, or lower dataMove.room when the data is known to be smaller`,
+          `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
   const halt: HaltFindings =
@@ -243,32 +243,32 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
         `the pid file of the legacy ${writer} names process ${running.pid}, ` +
           `which is "${running.args}" and not the ${writer}: another program has that pid now, and the move would stop it. ` +
           `Find the ${writer} (${findProcessCommand(PROGRAMS[writer])}), and write its pid into the file; ` +
-          `or remove the file when it does not run`,
+          `or remove the file if it is not running`,
       );
     for (const { pid, args, directoryUnknown } of strangers)
       problems.push(
         directoryUnknown
           ? `process ${pid} ("${args}") on the legacy host may be another ${writer} of this checkout: the SSH user cannot see its working directory. Fix: stop it for the move`
           : `another ${writer} runs on the legacy host, process ${pid} ("${args}"), which the pid file does not name: ` +
-              `it would go on writing while the data moves; stop it there: kill ${pid}`,
+              `it would keep writing during the move. Fix: on that host, run: kill ${pid}`,
       );
     if (running && ours && convexUrl === undefined) problems.push(describeUnknownConvex(writer));
     if (running && convexUrl !== undefined && !isSource(convexUrl, settings))
       problems.push(
         convexUrl === settings.convexUrl
-          ? `the legacy ${writer} writes to ${convexUrl} already: its data has moved; nothing is left to do`
+          ? `the legacy ${writer} already writes to ${convexUrl}: the data was already moved`
           : `the legacy ${writer} (process ${running.pid}) writes to ${convexUrl}, ` +
-              `and the environment says that legacy's Convex is ${settings.sourceUrl} (legacy.convexUrl): ` +
-              `the move would take other data than it uses; correct the environment file`,
+              `but the environment sets legacy's Convex to ${settings.sourceUrl} (legacy.convexUrl): ` +
+              `the move would copy the wrong data. Fix: correct the environment file`,
       );
   }
   if (!writers.api.running)
     problems.push(
-      "the legacy API does not run: the move needs it to set the kill switch and to reconcile open orders; start it, and repeat",
+      "the legacy API is not running: the move needs it to set the kill switch and to reconcile open orders. Fix: start it, and retry",
     );
   if (!writers.worker.running && !settings.apiStartsAlone)
     problems.push(
-      "the legacy worker does not run, and legacy.commands.start would start it beside the API after the move; name a command that starts the API alone (legacy.commands.startApi)",
+      "the legacy worker is not running, but legacy.commands.start would start it with the API after the move. Fix: set legacy.commands.startApi to a command that starts only the API",
     );
   return problems;
 }
@@ -278,17 +278,17 @@ function fileProblems(files: EnvFiles, settings: MoveSettings): string[] {
   const setting = setIn(files, CONVEX_KEY);
   if (setting.length === 0)
     return [
-      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_KEY}, so it could not be changed; name the file that does (dataMove.envFiles)`,
+      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_KEY}, so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles`,
     ];
   const url = values[CONVEX_KEY];
   if (url === settings.convexUrl)
     return [
       `${setting.join(" and ")} on the legacy host name${setting.length > 1 ? "" : "s"} ${url} already: ` +
-        `the data has moved, or a move was broken off and its journal is not here; nothing was changed`,
+        `the data has moved, or a move was interrupted and its journal is not on this machine; nothing was changed`,
     ];
   return url !== undefined && !isSource(url, settings)
     ? [
-        `${setting[0]} on the legacy host says ${CONVEX_KEY}=${url}, and the environment says ${settings.sourceUrl} (legacy.convexUrl); correct the one that is wrong`,
+        `${setting[0]} on the legacy host sets ${CONVEX_KEY}=${url}, but the environment has ${settings.sourceUrl} (legacy.convexUrl). Fix: correct the one that is wrong`,
       ]
     : [];
 }
@@ -317,21 +317,21 @@ async function timescaleProblems(
     .map(({ key, onlyOf }) =>
       onlyOf.length === 0
         ? key
-        : `${key} (by the environment of the running ${onlyOf.join(" and ")} alone: its unit or a shell sets it, or a file did when it was started)`,
+        : `${key} (only in the environment of the running ${onlyOf.join(" and ")}: set by a unit, a shell, or an env file when it started)`,
     )
     .join(" and ");
   if (!timescale)
     return [
       `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host: part of its data is in the Postgres of ${TIMESCALE_KEY}, ` +
         `which a move of Convex alone would leave behind. ` +
-        `Either name that database (dataMove.timescale), so it is moved and checked too, ` +
+        `Fix: set dataMove.timescale, so that database is moved and verified too, ` +
         `or switch them off in ${setIn(files, CONVEX_KEY)[0] ?? "the env file"}, or in the unit, and restart the legacy processes, ` +
-        `if nothing in it counts`,
+        `if that data is not needed`,
     ];
   if (setIn(files, TIMESCALE_KEY).length === 0)
     return [
       `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host, and none of its env files sets ${TIMESCALE_KEY}, ` +
-        `so it could not be changed; name the file that does (dataMove.envFiles), or move the assignment there out of the unit`,
+        `so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles, or move the assignment from the unit to an env file`,
     ];
   return (await look("the database of TIMESCALE_URL", () => timescale.check(replace))) ?? [];
 }

@@ -8,7 +8,7 @@ import { listed, requireExportedRows } from "./data";
 /** The freeze has two of these: what is wrong with them, an old backend say, is known while everybody trades. */
 export const trial: Step<"trial"> = {
   id: "trial",
-  title: "Try an export of legacy's Convex",
+  title: "Run a trial export of legacy's Convex",
   phase: "prepare",
   readOnly: true,
   async run({ world, file, attempts, say, maybe, move, settings, measurements = [] }) {
@@ -40,14 +40,14 @@ export const trial: Step<"trial"> = {
 
 export const keepTarget: Step<"keep-target"> = {
   id: "keep-target",
-  title: "Keep what the platform's Convex holds",
+  title: "Back up the platform's Convex",
   phase: "prepare",
   readOnly: true,
   async run({ world, file, maybe, move, say }) {
     const timescale = maybe("preflight")?.timescale ? world.timescale : undefined;
     const database = `replaced-${move}.dump`;
     const had = timescale !== undefined && (await timescale.fingerprint("nomad")).size > 0;
-    if (had) say(`what the platform's database holds is kept on the legacy host: ${await timescale.keep(database)}`);
+    if (had) say(`the platform's database is backed up on the legacy host: ${await timescale.keep(database)}`);
     const path = file("target-before.zip");
     const counts = await world.target.counts();
     await world.target.exportTo(path);
@@ -55,7 +55,7 @@ export const keepTarget: Step<"keep-target"> = {
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw refusal([
-        `the export of the platform's Convex (${path}) cannot be relied on as the way back: ${problems[0].place}: ` +
+        `the export of the platform's Convex (${path}) is not a usable backup: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
       ]);
@@ -115,7 +115,7 @@ export const announce: Step<"announce"> = {
     const untold = await world.announce(
       `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked`,
     );
-    if (untold !== undefined) say(`nobody else was told: ${untold}`);
+    if (untold !== undefined) say(`the announcement was not delivered: ${untold}`);
     return { told: untold === undefined };
   },
 };

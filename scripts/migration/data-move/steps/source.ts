@@ -41,12 +41,12 @@ export async function foundFromHost(
   imported = true,
 ): Promise<void> {
   const { convexUrl } = settings;
-  const look = `See on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Correct the name there, or dataMove.convexUrl`;
+  const look = `Check on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Fix: correct name resolution there, or dataMove.convexUrl`;
   const [here, there] = await Promise.all([
     world.target.imports(),
     world.importsFromHost(convexUrl).catch((error: Error) => {
       throw refusal([
-        `the legacy host cannot show that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${look}`,
+        `the legacy host cannot verify that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${look}`,
       ]);
     }),
   ]);
@@ -54,12 +54,12 @@ export async function foundFromHost(
     throw refusal([
       `the platform's Convex, ${world.target.address}, shows no completed import, ` +
         `although this move has just imported into it. Its imports identify it, ` +
-        `so nobody knows whether the legacy host finds it at ${convexUrl}. See its log; ` +
-        `then go back and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,
+        `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
+        `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);
   if (here.join() !== there.join())
     throw refusal([
-      `what the legacy host finds at ${convexUrl} (dataMove.convexUrl) is another Convex than the platform's, ${world.target.address}: of completed imports it has ${there.length}${there.length > 0 ? `, ${there.at(-1)} among them` : ""}, and the platform's ${here.length}${here.length > 0 ? `, ${here.at(-1)} among them` : ""}. The legacy processes would write into the wrong one. ${look}`,
+      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: it has ${there.length} completed imports${there.length > 0 ? `, ${there.at(-1)} among them` : ""}, and the platform's ${here.length}${here.length > 0 ? `, ${here.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${look}`,
     ]);
 }
 
@@ -68,12 +68,12 @@ export function ownerProblems(owners: Owners, { commands }: MoveSettings): strin
   return [
     ...(owners.worker === "nomad"
       ? [
-          `worker-owner is nomad: Nomad's worker writes into the platform's Convex meanwhile; give the worker to legacy first: ${commands.giveBack}`,
+          `worker-owner is nomad: Nomad's worker is writing to the platform's Convex. Fix: give the worker to legacy first: ${commands.giveBack}`,
         ]
       : []),
     ...(owners.traffic === "nomad"
       ? [
-          `traffic goes to Nomad's API, which writes into the platform's Convex meanwhile; send it to legacy first: ${commands.trafficBack}`,
+          `traffic goes to Nomad's API, which writes to the platform's Convex. Fix: send it to legacy first: ${commands.trafficBack}`,
         ]
       : []),
   ];
@@ -99,8 +99,8 @@ export async function startWriters(
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await world.host.stop("worker");
     throw refusal([
-      `worker-owner is ${worker}, and the legacy worker starts as the owner alone: beside another one it would trade twice. ` +
-        `${done || "Nothing was started"}; give it to legacy, and repeat: ${settings.commands.giveBack}`,
+      `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would trade twice. ` +
+        `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
     ]);
   };
   const startsWorker = writers.includes("worker");
@@ -128,23 +128,23 @@ export async function requireRunning({ host }: World, wanted: readonly Writer[])
  */
 export async function requireSourceUnchanged({ world, fact, settings, say }: StepContext): Promise<void> {
   const { file, tables } = fact("export");
-  const mend = `bring back what was kept, and repeat: ${settings.commands.import("legacy", file)}`;
+  const mend = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
   const counts = await world.source.counts().catch((error: Error) => {
     throw refusal([
-      `legacy's own Convex (${world.source.address}) does not answer, and legacy would go back to it: ${error.message}. Nothing was changed; start it, and repeat`,
+      `legacy's own Convex (${world.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
     ]);
   });
   const wrong = tables.flatMap(({ name, documents }) =>
     name.startsWith("_") || (counts.get(name) ?? 0) === documents
       ? []
-      : [`${name}: ${documents} rows were kept, and it has ${counts.get(name) ?? 0}`],
+      : [`${name}: ${documents} rows in the snapshot, but it has ${counts.get(name) ?? 0}`],
   );
   if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
   if (wrong.length > 0)
     throw refusal([
-      `legacy's own Convex has not what it had when its data was moved (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed; ${mend}`,
+      `legacy's own Convex no longer matches the move's snapshot (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed. Fix: ${mend}`,
     ]);
-  say(`legacy's own Convex has what was kept of it: ${tables.length} tables`);
+  say(`legacy's own Convex matches the move's snapshot: ${tables.length} tables`);
 }
 
 /** Of the move's env files, what does not name legacy's own Convex: a sentence each. */
@@ -160,7 +160,7 @@ export async function filesElsewhere({ world, settings, maybe }: StepContext): P
     isSource(url, settings) || (index > 0 && url !== settings.convexUrl)
       ? []
       : [
-          `${path} on the legacy host says ${CONVEX_KEY}=${url}, which is not legacy's own Convex; set it to ${settings.sourceUrl} there by hand`,
+          `${path} on the legacy host sets ${CONVEX_KEY}=${url}, which is not legacy's own Convex. Fix: set it to ${settings.sourceUrl}`,
         ],
   );
 }
@@ -194,14 +194,14 @@ export async function databaseInUse({ world, settings }: StepContext, target: st
     ...files.flatMap(({ path, values }) =>
       values[TIMESCALE_KEY] === target
         ? [
-            `${path} on the legacy host names the platform's database in ${TIMESCALE_KEY} still; set it to legacy's own there by hand`,
+            `${path} on the legacy host still has the platform's database in ${TIMESCALE_KEY}. Fix: set it to legacy's own`,
           ]
         : [],
     ),
     ...WRITERS.flatMap((writer) =>
       writers[writer].running && writers[writer].variables[TIMESCALE_KEY] === target
         ? [
-            `the legacy ${writer} (process ${writers[writer].running.pid}) has the platform's database in ${TIMESCALE_KEY} still; restart it with legacy's own`,
+            `the legacy ${writer} (process ${writers[writer].running.pid}) still has the platform's database in ${TIMESCALE_KEY}. Fix: restart it with legacy's own`,
           ]
         : [],
     ),
@@ -216,8 +216,8 @@ async function anotherEvidence({ world, fact }: StepContext): Promise<string[]> 
     ? []
     : [
         `the evidence in Consul (gate data-move: ` +
-          `${verdict ?? "nothing"}) is another than when this move began (${before.verdict ?? "nothing"}): ` +
-          `another move was made since, or the evidence was changed by hand`,
+          `${verdict ?? "nothing"}) has changed since this move began (was: ${before.verdict ?? "nothing"}): ` +
+          `another move has run, or the evidence was edited`,
       ];
 }
 
@@ -244,19 +244,19 @@ export async function asPreflightSaw(context: StepContext): Promise<void> {
       .sort();
     if (changed.length > 0)
       problems.push(
-        `the platform's Convex has changed since it was kept (${changed
+        `the platform's Convex has changed since its backup (${changed
           .slice(0, 3)
           .map((table) => `${table}: ${counts[table] ?? 0} -> ${now.get(table) ?? 0} rows`)
           .join(
             ", ",
-          )}${changed.length > 3 ? `, and ${changed.length - 3} more tables` : ""}): another client writes into it. ` +
-          `The import would replace its rows, and the kept file does not have them`,
+          )}${changed.length > 3 ? `, and ${changed.length - 3} more tables` : ""}): another client writes to it. ` +
+          `The import would replace its rows, and the backup does not have them`,
       );
   }
   if (problems.length > 0)
     throw refusal(
       problems,
-      `Things have changed since this move began, so it stopped and changed nothing more. ` +
-        `Find out why, then go back and begin anew: ${settings.commands.undo}; then ${settings.commands.move}`,
+      `The state has changed since this move began, so it stopped without further changes. ` +
+        `Find out why, then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     );
 }

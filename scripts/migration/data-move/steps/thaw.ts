@@ -71,9 +71,9 @@ export const switchUrl: Step<"switch"> = {
     const by = recordMove(record);
     if (verdict !== "pass" || by !== move)
       throw refusal([
-        `the evidence of this move is not in Consul (its gate says ${verdict ?? "nothing"}, ` +
-          `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a validation that is on record. ` +
-          `The evidence was changed since; begin anew: ${settings.commands.undo}`,
+        `the evidence of this move is not in Consul (verdict: ${verdict ?? "none"}, ` +
+          `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a recorded validation. ` +
+          `The evidence has changed. Fix: undo and start over: ${settings.commands.undo}`,
       ]);
     const values = await newValues(context);
     const { envFiles } = fact("preflight");
@@ -81,7 +81,7 @@ export const switchUrl: Step<"switch"> = {
       const file = await world.host.readFile(path);
       if (!file)
         throw new Error(
-          `${path} is gone from the legacy checkout; it was there when the move began. Put it back, and take the move up again`,
+          `${path} has disappeared from the legacy checkout since the move began. Fix: restore it, and resume the move`,
         );
       const text = withValues(file.text, Object.fromEntries(keys.map((key) => [key, values[key]])));
       if (text !== file.text)
@@ -92,7 +92,7 @@ export const switchUrl: Step<"switch"> = {
         throw new Error(
           `${path} was changed, and a shell still reads ${kept.map((key) => shown(key, read[key])).join(" and ")} from it; ` +
             `something in the file overrides it. ` +
-            `Mend it by hand, and take the move up again`,
+            `Fix: correct it manually, and resume the move`,
         );
     }
     // A file that was added or edited since may take precedence over those that were changed.
@@ -100,9 +100,9 @@ export const switchUrl: Step<"switch"> = {
     const other = Object.keys(values).filter((key) => effective[key] !== values[key]);
     if (other.length > 0)
       throw new Error(
-        `the env files on the legacy host were changed, and what counts of them (${settings.envFiles.join(", ")}, ` +
+        `the env files on the legacy host were changed, but the effective value (from ${settings.envFiles.join(", ")}, ` +
           `the first that sets a key) is still ${other.map((key) => shown(key, effective[key])).join(" and ")}; ` +
-          `set it in that file by hand, and take the move up again`,
+          `set it in that file by hand, and resume the move`,
       );
     return { files: envFiles.map(({ path }) => path) };
   },
@@ -119,7 +119,7 @@ export const switchUrl: Step<"switch"> = {
             : await world.timescale?.targetUrl().catch((error: Error) => {
                 // Legacy must not wait for Vault, which is asked again before anything is emptied.
                 say(
-                  `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_KEY} could not be seen (${error.message}): look there`,
+                  `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_KEY} could not be checked (${error.message}): check it manually`,
                 );
                 return undefined;
               });
@@ -130,7 +130,7 @@ export const switchUrl: Step<"switch"> = {
         if (by.length > 0)
           throw new Error(
             `${path} on the legacy host names ${url === settings.convexUrl ? url : "the platform's database"} still, ` +
-              `and what it held before (${backupOf(path, move)}) is gone; ` +
+              `and its backup (${backupOf(path, move)}) is missing; ` +
               `set ${by.join(", and ")} there by hand, and undo again: ${settings.commands.undo}`,
           );
         continue;
@@ -152,7 +152,7 @@ export const switchUrl: Step<"switch"> = {
       const kept = keys.filter((key) => read[key] !== had[key]);
       if (kept.length > 0)
         throw new Error(
-          `${path} on the legacy host was set back, ` +
+          `${path} on the legacy host was reverted, ` +
             `and a shell still reads ${kept.map((key) => shown(key, read[key])).join(" and ")} from it; something in the file overrides it. ` +
             `Set it by hand as in ${backupOf(path, move)}, and undo again: ${settings.commands.undo}`,
         );
@@ -162,7 +162,7 @@ export const switchUrl: Step<"switch"> = {
 
 export const start: Step<"start"> = {
   id: "start",
-  title: "Start the legacy processes again",
+  title: "Restart the legacy processes",
   phase: "thaw",
   async run(context) {
     const { world, fact, settings, signal } = context;
@@ -177,7 +177,7 @@ export const start: Step<"start"> = {
       const { convexUrl, variables } = writers[writer];
       if (convexUrl === undefined) return [describeUnknownConvex(writer)];
       const mend = (key: string): string =>
-        `another file or its unit sets ${key} too; set it there, name that file in dataMove.envFiles, restart the ${writer}, and take the move up again`;
+        `another file or its unit sets ${key} too; set it there, name that file in dataMove.envFiles, restart the ${writer}, and resume the move`;
       return [
         ...(convexUrl === settings.convexUrl
           ? []
@@ -189,7 +189,7 @@ export const start: Step<"start"> = {
         variables[TIMESCALE_KEY] === values[TIMESCALE_KEY]
           ? []
           : [
-              `the legacy ${writer} was started and has another database in ${TIMESCALE_KEY} than the platform's: ${mend(TIMESCALE_KEY)}`,
+              `the legacy ${writer} was started and its ${TIMESCALE_KEY} is not the platform's database: ${mend(TIMESCALE_KEY)}`,
             ]),
       ];
     });
@@ -205,9 +205,9 @@ export const start: Step<"start"> = {
     for (const writer of WRITERS) await world.host.stop(writer);
     if (gone !== undefined) {
       say(
-        `the platform's Convex does not answer (${gone}): ` +
-          `what it holds, with all that was written since the thaw, is not exported, and stays where it is. ` +
-          `Export it once it answers: gvfx data export --from nomad`,
+        `the platform's Convex does not respond (${gone}): ` +
+          `its data, including all writes since the thaw, was not exported and stays in place. ` +
+          `Export it once it responds: gvfx data export --from nomad`,
       );
       return "left";
     }
@@ -218,35 +218,33 @@ export const start: Step<"start"> = {
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw refusal([
-        `${path}, which would be all that is left of what was written since the thaw, is not sound: ` +
+        `${path}, the only copy of the writes since the thaw, is invalid: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
       ]);
     requireExportedRows(path, tables, counts);
-    say(`what the platform's Convex holds, with all that was written since the thaw, is kept in ${path}`);
+    say(`the platform's Convex data, including all writes since the thaw, is saved in ${path}`);
     if (!maybe("preflight")?.timescale) return undefined;
     if (!world.timescale)
       throw new Error(
         "the environment does not name the database of TIMESCALE_URL any more (dataMove.timescale), " +
-          "which this move has moved too: what was written into it since the thaw could not be kept. " +
-          "Name it again, and undo again",
+          "which this move has moved too: its writes since the thaw cannot be saved. " +
+          "Fix: restore that setting, and undo again",
       );
     const dump = await world.timescale.keep(`given-up-${move}.dump`).catch((error: Error) => {
       throw new Error(
-        `what was written into the platform's database of TIMESCALE_URL since the thaw could not be kept (${error.message}), ` +
-          `so it is not dropped; mend that, and go on: ${settings.commands.undo}`,
+        `the platform's TIMESCALE_URL database, with its writes since the thaw, could not be saved (${error.message}), ` +
+          `so it was not dropped. Fix: resolve that, and resume: ${settings.commands.undo}`,
       );
     });
-    say(
-      `what the platform's database of TIMESCALE_URL holds is kept in ${dump} on the legacy host (pg_restore reads it)`,
-    );
+    say(`the platform's TIMESCALE_URL database is saved in ${dump} on the legacy host (pg_restore reads it)`);
     return undefined;
   },
 };
 
 export const writing: Step<"writing"> = {
   id: "writing",
-  title: "See that the worker writes into the platform's Convex",
+  title: "Verify that the worker writes to the platform's Convex",
   phase: "thaw",
   async run({ world, fact, settings, signal }) {
     const { counts, newestRun } = fact("quiet");
@@ -262,14 +260,14 @@ export const writing: Step<"writing"> = {
     if (!isNew(run))
       throw new Error(
         `no ingestion run has begun in the platform's Convex within ${settings.writesWithin} of the thaw: ` +
-          `see backend-jobs.log on the legacy host; a worker below its lease waits for worker-owner to be legacy`,
+          `see backend-jobs.log on the legacy host; a worker under the lease waits for worker-owner to be legacy`,
       );
     const left = [...(await world.source.counts())]
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
       throw refusal([
-        `the worker writes into the platform's Convex, but another client still writes into legacy's (${left.join(", ")}). ` +
+        `the worker writes to the platform's Convex, but another client still writes to legacy's (${left.join(", ")}). ` +
           `Each has rows that the other lacks; find that client, and point it at ${settings.convexUrl}`,
       ]);
     return { run };
@@ -278,7 +276,7 @@ export const writing: Step<"writing"> = {
 
 export const resumeTrading: Step<"resume-trading"> = {
   id: "resume-trading",
-  title: "Set the kill switch as it was",
+  title: "Restore the kill switch's state",
   phase: "thaw",
   async run(context) {
     await killSwitchAsItWas(context);

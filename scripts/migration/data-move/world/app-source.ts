@@ -68,9 +68,7 @@ function gitIn(variables: Variables, signal: AbortSignal | undefined): Git {
         message,
       } = error as Error & { readonly code?: string | number; readonly stderr?: string };
       if (code === "ENOENT")
-        throw new Error(
-          "there is no git program on this machine, by which the app's functions are taken at their revision; install it",
-        );
+        throw new Error("git is not installed, and is needed to fetch the app's functions. Fix: install it");
       throw new Error(
         `git ${args.find((arg) => !arg.startsWith("-") && !arg.includes("/")) ?? ""}: ${stderr.trim().split("\n").at(-1) || message}`,
       );
@@ -86,7 +84,7 @@ async function ofCheckout(pinned: Pinned | undefined, folder: string, git: Git):
           throw new ProblemError(
             "no-checkout",
             { folder },
-            `${folder} is no checkout of the app (${error.message}); name one by --app-source, or in GVFX_APP_SOURCE`,
+            `${folder} is not a checkout of the app (${error.message}). Fix: pass one with --app-source or GVFX_APP_SOURCE`,
           );
         });
   return {
@@ -94,7 +92,7 @@ async function ofCheckout(pinned: Pinned | undefined, folder: string, git: Git):
     async check() {
       await git(["-C", folder, "cat-file", "-e", `${revision}^{commit}`]).catch((error: Error) => {
         throw new Error(
-          `${folder} has not the commit ${revision} that the environment pins (dataMove.app.revision; ${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
+          `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
         );
       });
       const changed = await git(["-C", folder, "status", "--porcelain", "--", FUNCTIONS, SETTINGS]);
@@ -138,7 +136,7 @@ function ofRepository(
     name: `${revision} of ${repository}`,
     async check() {
       await ready().catch((error: Error) => {
-        throw new Error(`${error.message}. A checkout on this machine serves as well: --app-source FOLDER`);
+        throw new Error(`${error.message}. A local checkout also works: --app-source FOLDER`);
       });
       await functionsOf(git, cache, revision);
     },
@@ -182,7 +180,7 @@ async function functionsOf(git: Git, repository: string, revision: string): Prom
     throw new ProblemError(
       "no-functions",
       { revision },
-      `the commit ${revision} has no folder ${functions} with Convex functions: it is of something else than the app`,
+      `the commit ${revision} has no folder ${functions} with Convex functions: it is not a commit of the app`,
     );
   return [functions, ...(settings === undefined ? [] : [SETTINGS])];
 }

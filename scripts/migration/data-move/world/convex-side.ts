@@ -61,7 +61,7 @@ export function convexSide(
       const report = await check(file, { filesRequired: false });
       if (report.problems.length > 0)
         throw new Error(
-          `${file} is not sound any more (${report.problems[0].place}: ${report.problems[0].what}); it was when it was written: see the disk of this machine`,
+          `${file} is no longer valid (${report.problems[0].place}: ${report.problems[0].what}), although it was when written. Fix: check this machine's disk`,
         );
       await othersImport(file);
       await importSnapshot(instance, report, {

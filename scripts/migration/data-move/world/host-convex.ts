@@ -31,12 +31,12 @@ export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions):
     const [body, status] = [text.slice(0, text.lastIndexOf("\n")), text.slice(text.lastIndexOf("\n") + 1)];
     if (status === "401" || status === "403")
       throw new Error(
-        `what answers the legacy host at ${url} refuses the platform's admin key (status ${status}): it is another Convex`,
+        `from the legacy host, ${url} rejects the platform's admin key (status ${status}): it is a different Convex`,
       );
     const answer = answerSchema.safeParse(parseJson(body));
     if (status !== "200" || !answer.success)
       throw new Error(
-        `what answers the legacy host at ${url} does so with status ${status || "none"}, and not as a Convex: something else listens there`,
+        `from the legacy host, ${url} responds with status ${status || "none"}, and not like Convex: another service listens there`,
       );
     return answer.data.value.flatMap(({ _id, state }) => (state.state === "completed" ? [_id] : [])).sort();
   };

@@ -113,9 +113,9 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       const wanted = `${named.host}:${named.port}/${named.database}`;
       if (found !== wanted)
         return [
-          `TIMESCALE_URL on the legacy host is of ${found ?? "nothing that is an address"}, ` +
-            `and the environment names ${wanted} (dataMove.timescale): another database would be moved than the one in use; ` +
-            `correct the one that is wrong`,
+          `TIMESCALE_URL on the legacy host points at ${found ?? "an invalid address"}, ` +
+            `but the environment has ${wanted} (dataMove.timescale), so the wrong database would be moved. ` +
+            `Fix: correct the one that is wrong`,
         ];
       const missing = await bash(
         `for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
@@ -129,8 +129,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       const ask = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {
           problems.push(
-            `the ${what} is not reached from the legacy host (${error.message}); ` +
-              `see its address and password${side === "nomad" ? ", and whether the tailnet lets that host to the platform's Postgres" : ""}`,
+            `the ${what} is unreachable from the legacy host (${error.message}). ` +
+              `Fix: check its address and password${side === "nomad" ? ", and whether the tailnet lets that host reach the platform's Postgres" : ""}`,
           );
           return [];
         });
@@ -152,7 +152,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       if (problems.length === 0) problems.push(...(await rehearse()));
       if (there.length > 0 && !replace)
         problems.push(
-          `the schema ${named.schema} of the platform's database has rows already (${there.slice(0, 3).join(", ")}${there.length > 3 ? `, ${there.length - 3} more tables` : ""}), which the copy would replace. If they may go (they are kept in a file on the legacy host first): --replace-everything`,
+          `the schema ${named.schema} of the platform's database already has rows (${there.slice(0, 3).join(", ")}${there.length > 3 ? `, ${there.length - 3} more tables` : ""}), which the copy would replace. To replace them (they are backed up on the legacy host first): --replace-everything`,
         );
       return problems;
     },
