@@ -135,7 +135,7 @@ function parseEntry(text: string, number: number): Entry {
       "unknown-entry",
       { entry: number },
       `entry ${number} of the cutover's ledger has an unknown format. ` +
-        `Fix: use the gvfx version that wrote it (the latest main), or inspect its Nomad variable`,
+        `Fix: use the release that wrote it (the latest main), or inspect its Nomad variable`,
     );
   }
 }

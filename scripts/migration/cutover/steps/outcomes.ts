@@ -67,7 +67,7 @@ export function judgeSingleWorker(
     return {
       ...inconclusive(
         `not every machine could be checked: ${hidden.join("; ")}`,
-        "fix SSH access, and run the same command again",
+        "restore SSH access, and run the same command again",
       ),
       facts,
     };

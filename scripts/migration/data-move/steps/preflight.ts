@@ -283,7 +283,7 @@ function fileProblems(files: EnvFiles, settings: MoveSettings): string[] {
   const url = values[CONVEX_KEY];
   if (url === settings.convexUrl)
     return [
-      `${setting.join(" and ")} on the legacy host name${setting.length > 1 ? "" : "s"} ${url} already: ` +
+      `${setting.join(" and ")} on the legacy host already point${setting.length > 1 ? "" : "s"} at ${url}: ` +
         `the data has moved, or a move was interrupted and its journal is not on this machine; nothing was changed`,
     ];
   return url !== undefined && !isSource(url, settings)

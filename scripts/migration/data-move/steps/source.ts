@@ -59,7 +59,7 @@ export async function foundFromHost(
     ]);
   if (here.join() !== there.join())
     throw refusal([
-      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: it has ${there.length} completed imports${there.length > 0 ? `, ${there.at(-1)} among them` : ""}, and the platform's ${here.length}${here.length > 0 ? `, ${here.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${look}`,
+      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: its count of completed imports is ${there.length}${there.length > 0 ? `, ${there.at(-1)} among them` : ""}, and the platform's ${here.length}${here.length > 0 ? `, ${here.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${look}`,
     ]);
 }
 

@@ -129,7 +129,7 @@ export const switchUrl: Step<"switch"> = {
         ];
         if (by.length > 0)
           throw new Error(
-            `${path} on the legacy host names ${url === settings.convexUrl ? url : "the platform's database"} still, ` +
+            `${path} on the legacy host still points at ${url === settings.convexUrl ? url : "the platform's database"}, ` +
               `and its backup (${backupOf(path, move)}) is missing; ` +
               `set ${by.join(", and ")} there by hand, and undo again: ${settings.commands.undo}`,
           );
