@@ -206,7 +206,7 @@ describeUnless(labMissing(), "existing machines", () => {
       // The next leaders are elected, and the survivors know of the loss.
       await eventually(RECOVER_WITHIN_S, async () => {
         const { output } = await onLaptop(`${GVFX} status`, { accept: [1] });
-        expect(output).toMatch(new RegExp(`Consul +leader 100.*${node} not healthy[^]*${node} not alive`));
+        expect(output).toMatch(new RegExp(`Consul +leader 100.*${node} unhealthy[^]*${node} not alive`));
         expect(output).toMatch(/gvfx-worker +service +1 +1 +1 /);
       });
       // A worker does not start without its stores.

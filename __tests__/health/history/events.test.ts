@@ -40,7 +40,7 @@ const seen = (past: Partial<NomadHistory>) => listEvents({ ...QUIET, ...past }, 
 
 test("a quiet night has nothing to tell", () => {
   expect(seen({})).toEqual([]);
-  expect(historyText(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nobody deployed\.$/);
+  expect(historyText(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
 });
 
 test("a node that was lost: for how long, what stood still, and where it went on", () => {
@@ -64,9 +64,9 @@ test("a node that was lost: for how long, what stood still, and where it went on
   expect(historyText(environment, found, new Date(EVENING), new Date(MORNING))).toBe(
     [
       "production, since 01-09 21:00:00 UTC",
-      "  01-10 03:00:00  server-2     was away for 65 s",
-      "  01-10 03:00:00  gvfx-worker  nothing of it ran for 18 s, then on server-1",
-      "A lost node is noticed up to 16s late: so much longer it and its jobs were away.",
+      "  01-10 03:00:00  server-2     was down for 65 s",
+      "  01-10 03:00:00  gvfx-worker  had no running allocation for 18 s, then ran on server-1",
+      "Nomad takes up to 16s to detect a lost node, so the node and its jobs may have been down that much longer.",
     ].join("\n"),
   );
 });
@@ -123,5 +123,5 @@ test("ten lines are read, and the rest is counted", () => {
   const many = Array.from({ length: 14 }, (_, i) => ({ at: at(i), who: "gvfx-api", what: "deployed" as const }));
   const text = historyText(environment, many, new Date(EVENING), new Date(MORNING)).split("\n");
   expect(text).toHaveLength(12);
-  expect(text[1]).toBe("  4 earlier: --json has them");
+  expect(text[1]).toBe("  4 earlier: use --json to list them");
 });

@@ -282,7 +282,7 @@ describe("the command", () => {
       },
     ];
     const nomad = { value: { ...("value" in platform.nomad ? platform.nomad.value : undefined!), jobs } };
-    expect((await run(status({ nomad }))).status).toBe(0);
+    expect(await run(status({ nomad }))).toEqual({ status: 0, written: expect.stringMatching(/\nHealthy\.$/) });
     const late = { value: [{ ...backup, since: before(Duration.hours(3)) }] };
     expectTranscript("status", [], await run(status({ nomad }, { backup: late })));
   });
@@ -321,7 +321,7 @@ describe("the command", () => {
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
     ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
   ])("%s: exit status %d", async (_, code, found) => {
-    expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("All is well") });
+    expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("Healthy.") });
   });
 
   test("reads claims from a Consul double: half-done or unreadable ones are never healthy", async () => {
@@ -381,7 +381,7 @@ describe("the command", () => {
     await parsed(command, ["--since", "6h"], (text) => void lines.push(text));
     expect(process.exitCode).toBe(0);
     expect(lines.join("\n")).toMatch(
-      /gvfx-api +deployed\n.* witness +alert NodeAway for 30 s\nNot asked: guardian's ledger: no answer$/,
+      /gvfx-api +deployed\n.* witness +alert NodeAway for 30 s\nNot checked: guardian's ledger: no answer$/,
     );
     await parsed(command, ["--since", "6h", "--json"], (text) => void lines.push(text));
     expect(JSON.parse(lines.at(-1)!)).toMatchObject({

@@ -38,11 +38,11 @@ export function alertsCommand(environment: () => Environment, io: AlertsDependen
   alerts
     .command("test")
     .description("have the guardian send a critical test alert and a heartbeat")
-    .option("--json", "for programs", false)
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
       `
-NOMAD_TOKEN (the reader's is enough) finds the guardian; the SSH agent's key opens its node. The lab needs neither.
+Needs NOMAD_TOKEN (the reader token is enough) to locate the guardian, and its node's key in the SSH agent. The lab needs neither.
 Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test could not run.`,
     )
     .action(

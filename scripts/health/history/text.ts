@@ -19,17 +19,16 @@ export function historyText(
 ): string {
   const moment = (at: number): string => new Date(at).toISOString().slice(5, 19).replace("T", " ");
   const head = `${name}, since ${moment(since.getTime())} UTC`;
-  const unasked = missing.map((why) => `Not asked: ${why}`);
-  if (all.length === 0)
-    return [`${head}: no node was away, nothing stood still, and nobody deployed.`, ...unasked].join("\n");
+  const unasked = missing.map((why) => `Not checked: ${why}`);
+  if (all.length === 0) return [`${head}: no node or job was down, and nothing was deployed.`, ...unasked].join("\n");
   const more = all.length - LINES;
   return [
     head,
-    ...(more > 0 ? [`  ${more} earlier: --json has them`] : []),
+    ...(more > 0 ? [`  ${more} earlier: use --json to list them`] : []),
     ...formatTable(all.slice(-LINES).map((it) => [moment(it.at), few(it.who), wordsOf(it, now.getTime())])),
     ...(all.some(({ what }) => what === "away")
       ? [
-          `A lost node is noticed up to ${nomad.minHeartbeatTtl.times(2).plus(nomad.heartbeatGrace)} late: so much longer it and its jobs were away.`,
+          `Nomad takes up to ${nomad.minHeartbeatTtl.times(2).plus(nomad.heartbeatGrace)} to detect a lost node, so the node and its jobs may have been down that much longer.`,
         ]
       : []),
     ...unasked,
@@ -42,14 +41,14 @@ function few(who: string): string {
 }
 
 function wordsOf({ at, until, what, then }: HistoryEvent, now: number): string {
-  const lasted = until === undefined ? `for ${span(now - at)}, and still` : `for ${span(until - at)}`;
+  const lasted = until === undefined ? `for ${span(now - at)} (ongoing)` : `for ${span(until - at)}`;
   switch (what) {
     case "away":
-      return `was away ${lasted}`;
+      return `was down ${lasted}`;
     case "closed":
-      return `took no work ${lasted}`;
+      return `was ineligible ${lasted}`;
     case "nothing ran":
-      return `nothing of it ran ${lasted}${then ? `, then on ${then}` : ""}`;
+      return `had no running allocation ${lasted}${then ? `, then ran on ${then}` : ""}`;
     case "deployed":
       return "deployed";
     case "deploy failed":

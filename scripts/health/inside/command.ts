@@ -36,7 +36,7 @@ interface LogFlags {
 }
 
 const CREDENTIALS =
-  "\nNOMAD_TOKEN (the reader's is enough) finds where a job runs; the SSH agent's key opens the node, as for a deploy. The lab needs neither.";
+  "\nNeeds NOMAD_TOKEN (the reader token is enough) to locate a job, and the node's key in the SSH agent, as a deploy does. The lab needs neither.";
 
 export function insideCommands(environment: () => Environment, io: InsideDependencies = {}): Command[] {
   const {
@@ -47,11 +47,11 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
   } = io;
   const run = createActionFactory(environment, io);
   const logs = new Command("logs")
-    .description("logs of a job or a node; for a job also those of its last failed allocation")
+    .description("print the logs of a node, or of a job and its last failed allocation")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .option("-f, --follow", "keep printing new lines", false)
-    .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(lineCount).default(100))
-    .addOption(new Option("--unit <unit>", "of a node").choices(LOG_UNITS).default("nomad"))
+    .addOption(new Option("-n, --tail <lines>", "number of recent lines to print").argParser(lineCount).default(100))
+    .addOption(new Option("--unit <unit>", "systemd unit, for a node").choices(LOG_UNITS).default("nomad"))
     .addHelpText("after", CREDENTIALS)
     .action(
       run(
@@ -63,7 +63,7 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
           const on = (node: string, command: readonly string[], onLine: (line: string) => void) =>
             script(connection.machine(node), whileConnected(command), onLine, signal).catch((error: Error) => {
               if (signal.aborted) return;
-              write(`${node} could not be read: ${error.message}; see whether it is there: ${status}`);
+              write(`The logs on ${node} could not be read: ${error.message}. Fix: check the node with ${status}`);
               silent = true;
             });
           if ("node" in place) {
@@ -87,8 +87,8 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
       ),
     );
 
-  const exec = declareExitCodes(new Command("exec"), { meanings: "that of the command which was run" })
-    .description("run a command in a job's container or on a node; its exit status is this one's")
+  const exec = declareExitCodes(new Command("exec"), { meanings: "the exit status of the command" })
+    .description("run a command in a job's container or on a node, and exit with its status")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .argument("<command...>", "after --, for example: -- sh")
     .option("--node <name>", "which node, for a job that runs on several")
@@ -134,6 +134,6 @@ function placeOf(env: Environment, name: string): { readonly node: string } | { 
   const nodes = env.nodes.map((node) => node.name).join(", ");
   throw new Error(
     `"${name}" is neither a job nor an app node of "${env.name}"\n` +
-      `Nothing was read or run.\nFix: name one of the nodes ${nodes}, or a job that this lists: ${gvfxFor(env.name)} status`,
+      `Nothing was read or run.\nFix: name a node (${nodes}), or a job listed by: ${gvfxFor(env.name)} status`,
   );
 }

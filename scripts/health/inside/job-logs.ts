@@ -47,7 +47,7 @@ export async function jobLogs<Node extends { readonly name: string }>(
     }
   }
   if (tasks.length === 0 && !failed)
-    throw new Error(`${job} has no allocation, so it has written nothing; see why with: ${status}`);
+    throw new Error(`${job} has no allocation, so there are no logs. Fix: find the cause with ${status}`);
   const sameNode = new Set(tasks.map(({ node, task }) => `${node.name}/${task}`)).size < tasks.length;
   await Promise.all(
     tasks.map(({ node, task, allocation, container }) => {

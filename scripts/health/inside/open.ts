@@ -9,8 +9,8 @@ import { formatEndpoints } from "../../systems/connect";
 export function openCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createActionFactory(environment, io);
   return new Command("open")
-    .description("URLs of the frontend, the APIs and the clusters' pages, and where the token of each is")
-    .option("--tokens", "of a lab: show the tokens too", false)
-    .option("--env", "print shell exports instead, for nomad, consul and vault; a lab's hold its tokens", false)
+    .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")
+    .option("--tokens", "also print the tokens (lab only)", false)
+    .option("--env", "print shell exports for nomad, consul and vault instead; in a lab they include the tokens", false)
     .action(run(({ env, write }, options: OpenOptions) => write(formatEndpoints(env, options))));
 }

@@ -64,7 +64,7 @@ export function chosen<Task extends { readonly node: { readonly name: string }; 
   if (fits) return fits;
   throw new Error(
     tasks.length === 0
-      ? `no task of ${job} runs, so there is nothing to run a command in; see why with: ${status}`
-      : `no such task of ${job} runs; there are: ${tasks.map((it) => `--node ${it.node.name} --task ${it.task}`).join(", ")}`,
+      ? `${job} has no running task to run the command in. Fix: find the cause with ${status}`
+      : `no running task of ${job} matches. Fix: choose one of ${tasks.map((it) => `--node ${it.node.name} --task ${it.task}`).join(", ")}`,
   );
 }

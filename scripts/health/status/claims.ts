@@ -24,15 +24,15 @@ export function claimProblems(claims: ClaimsSeen["claims"], help: CommandHints):
   return claims.value
     .filter(({ state }) => state === "half-done")
     .map((claim) => ({
-      what: `${formatClaim(claim)} is half done, and no process is running it`,
-      help: `resume: ${claim.resume}${claim.revert ? `; or revert: ${claim.revert}` : ""}`,
+      what: `${formatClaim(claim)} is incomplete, and no process is running it`,
+      help: `to resume: ${claim.resume}${claim.revert ? `; to revert: ${claim.revert}` : ""}`,
     }));
 }
 
 const STATES: Readonly<Record<ClaimStatus["state"], string>> = {
   running: "is running",
-  "half-done": "is half done",
-  stale: "ended without releasing its claim, which blocks nothing",
+  "half-done": "is incomplete",
+  stale: "exited without releasing its claim, which blocks nothing",
 };
 
 export function claimsText(claims: ClaimsSeen["claims"] | undefined): string[] {

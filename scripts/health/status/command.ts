@@ -39,23 +39,27 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { told: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "whether all is well: quorum, jobs, the one worker, claims, feeds, backups, recovery kit, certificates; and what helps if not",
+      "check the platform's health (quorum, jobs, worker, claims, feeds, backups, recovery kit, certificates) and print a fix for each problem",
     )
-    .option("--watch", "go on looking until Ctrl-C", false)
+    .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
-      new Option("--since <time>", "what happened instead, for example in the last 6h: Nomad knows three days")
+      new Option("--since <time>", "list the events of this period instead, for example 6h; Nomad keeps three days")
         .argParser(parseDuration)
         .conflicts("watch"),
     )
-    .option("--json", "print it as JSON", false)
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
       `
-Changes nothing. NOMAD_TOKEN (the reader's suffices) shows jobs, the recoverable range and the lag, CONSUL_HTTP_TOKEN (the cutover operator's) the worker's lease and the claims, a token that reads secrets (the operator's NOMAD_TOKEN; with Vault, VAULT_TOKEN) the feeds' ages, SSH to the legacy host (until legacy.retired) a worker without the lease; the lab needs none of them.
+Read-only. The lab needs no credentials.
+Jobs, the recoverable range and the backup lag need NOMAD_TOKEN (the reader token is enough).
+The worker lease and claims need CONSUL_HTTP_TOKEN (the cutover operator's).
+Feed ages need a token that reads secrets: the operator's NOMAD_TOKEN or, with Vault, VAULT_TOKEN.
+Detecting a worker without the lease needs SSH to the legacy host, until legacy.retired is set.
 Nomad and Consul tokens that are not set come from a local Terraform state.
 Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
 A missing or stale recovery kit is a warning, and does not change the exit status.
-Exit status: 0 when all is well (or was told what happened), 1 when not, 3 when no problem was found but something could not be checked.`,
+Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no problem was found but something could not be checked.`,
     )
     .action(
       createActionFactory(environment, io, { interrupt: {} })(
@@ -103,7 +107,7 @@ export function statusText(status: PlatformStatus): string {
     ...jobsText(jobs),
     ...recoveryText(status.continuousBackup, status.kit),
     ...momentsText(ages, ends, at),
-    ...(unasked.length === 0 ? [] : ["", "Not asked", ...unasked.map((why) => `  ${why}`)]),
+    ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
     "",
     ...(problems.length === 0 && unasked.length > 0
       ? ["Inconclusive: no problem was found, but not everything could be checked."]

@@ -74,7 +74,7 @@ export function assessContinuousBackup(
       ];
     if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`];
     if (markAge > maxLag.milliseconds)
-      return [`the lag is ${span(markAge)}, and should be at most ${span(maxLag.milliseconds)}${why}`];
+      return [`the lag is ${span(markAge)}, over the limit of ${span(maxLag.milliseconds)}${why}`];
     if (stream.base || age <= lateAfter.milliseconds) return undefined;
     return [
       `the stream has had no base backup for over ${span(lateAfter.milliseconds)}, so it cannot be restored`,

@@ -47,7 +47,7 @@ export async function seen<T>(ask: () => Promise<T>): Promise<Seen<T>> {
     return { value: await ask() };
   } catch (error) {
     if (error instanceof MissingCredential) return { error: error.message, unasked: true };
-    return { error: error instanceof z.ZodError ? "answered something unexpected" : (error as Error).message };
+    return { error: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };
   }
 }
 
@@ -56,7 +56,7 @@ async function gatewaySeen(gateway: PlatformSources["gateways"][number]): Promis
   if ("problem" in gateway) return gateway;
   const answer = await seen(() => request(`${gateway.url}/health`, { responseTimeout: GATEWAY_ANSWERS }));
   if ("error" in answer) return { node, problem: answer.error };
-  return { node, problem: answer.value.status === 200 ? undefined : `GET /health answers ${answer.value.status}` };
+  return { node, problem: answer.value.status === 200 ? undefined : `GET /health returned ${answer.value.status}` };
 }
 
 type Known<T> = T extends { readonly value: infer V } ? V : never;
@@ -83,7 +83,7 @@ async function nomadState(client: NomadClient, expected: readonly string[]): Pro
 async function consulSeen(servers: PlatformSources["consul"]): Promise<PlatformSeen["consul"]> {
   const doors = await seen(async () => servers());
   if ("error" in doors) return doors;
-  let last: PlatformSeen["consul"] = { error: "no server can be reached from here" };
+  let last: PlatformSeen["consul"] = { error: "no server is reachable from this machine" };
   for (const server of doors.value) {
     const answer = await seen(() => consulState(server));
     if ("value" in answer || !("value" in last)) last = answer;

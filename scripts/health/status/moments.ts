@@ -63,8 +63,8 @@ export async function certificateEnds(
         ? [ending(certificateName(servers[n].node), end.value, `${gvfx} rotate certificates`)]
         : [],
     ),
-    ...authorityEnd("the authority of Nomad's certificates", authority ?? "", `${gvfx} rotate authority`),
-    ...authorityEnd("the authority of Consul's certificates", consul, "docs/guides/rotation.md"),
+    ...authorityEnd("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),
+    ...authorityEnd("Consul's CA certificate", consul, "docs/guides/rotation.md"),
   ];
 }
 

@@ -130,7 +130,12 @@ function together(
   if ("error" in nomad || nomad.value.nodes.filter(takes).length < 2) return [];
   return jobs.flatMap(({ id, desired, problem, allocations: [first, ...others] }) =>
     desired > 1 && !problem && !expected.together?.includes(id) && others.every(({ node }) => node === first.node)
-      ? [{ what: `${id}: all copies run on ${first.node}, whose loss would take it away`, help: moved(first.id) }]
+      ? [
+          {
+            what: `${id}: all replicas run on ${first.node}, so losing that node would take the service down`,
+            help: moved(first.id),
+          },
+        ]
       : [],
   );
 }
@@ -174,12 +179,12 @@ export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySe
   const running = wanted.filter((it) => it.running).length;
   const healthy = wanted.filter((it) => it.healthy).length;
   // More copies than wanted mean a deploy under way, with its canaries.
-  const why = wanted.find((it) => !it.healthy)?.why ?? "no node takes it; see: nomad job status";
+  const why = wanted.find((it) => !it.healthy)?.why ?? "not placed on any node; see: nomad job status";
   const problem =
     healthy < desired
       ? `${healthy} of ${desired} healthy (${why})`
       : running > desired
-        ? `${running} run where ${desired} should: a deploy is under way`
+        ? `${running} running, ${desired} desired: a deployment is in progress`
         : undefined;
   return {
     id,
@@ -211,7 +216,7 @@ function allocationStatus(allocation: NomadAllocation, failing: ReadonlySet<stri
   const why = !running
     ? `${status}${troubled?.lastEvent ? `, ${troubled.name}: ${troubled.lastEvent}` : ""}`
     : failing.has(id)
-      ? "its health check fails"
+      ? "health check failing"
       : "";
   return {
     id,
@@ -246,7 +251,7 @@ function consulProblems({ consul, expected }: PlatformSeen, help: CommandHints):
 function vaultProblems({ vault }: PlatformSeen, { vault: look, sealed, deploy, vaultName }: CommandHints): Problem[] {
   if (!vault) return [];
   if ("error" in vault) return silent(vaultName, vault, look);
-  if (!vault.value.initialized) return [{ what: `${vaultName} is not initialised`, help: deploy }];
+  if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }
 
@@ -279,16 +284,16 @@ function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): P
         ]
       : []),
     ...down.map((node) => ({
-      what: `Nomad's client ${node.name} is ${node.status}${node.draining ? ", draining" : ""}${node.eligible ? "" : ", takes no new allocation"}`,
+      what: `Nomad client ${node.name} is ${node.status}${node.draining ? ", draining" : ""}${node.eligible ? "" : ", ineligible"}`,
       help:
         node.status === "ready" ? `nomad node eligibility -enable (on ${node.name})` : help.machine(node.name, "nomad"),
     })),
     ...absent.map((name) => ({
-      what: `Nomad's client ${name} has not registered`,
+      what: `Nomad client ${name} has not registered`,
       help: help.machine(name, "nomad"),
     })),
     ...unwanted.map(({ name }) => ({
-      what: `${name} runs a Nomad client, which only app nodes should: its configuration has a file that is not foundation's`,
+      what: `${name} runs a Nomad client, but is not an app node: its configuration includes a file that foundation did not create`,
       help: help.configuration(name),
     })),
   ];
@@ -353,7 +358,7 @@ export function ageProblems(ages: readonly Age[], now: Date): Problem[] {
     if (since === undefined) return [{ what: `${what}: none within ${span(atMost.milliseconds)}`, help }];
     const age = now.getTime() - since.getTime();
     const most = atMost.milliseconds;
-    return age > most ? [{ what: `${what}: ${span(age)} old, and should be at most ${span(most)} old`, help }] : [];
+    return age > most ? [{ what: `${what}: ${span(age)} old, over the limit of ${span(most)}`, help }] : [];
   });
 }
 
@@ -361,7 +366,7 @@ export function endProblems(ends: readonly End[], now: Date): Problem[] {
   return ends.flatMap(({ what, at, renewWithin, help }) => {
     const left = at.getTime() - now.getTime();
     if (left > renewWithin.milliseconds) return [];
-    return [{ what: left > 0 ? `${what} ends in ${span(left)}` : `${what} ended ${span(-left)} ago`, help }];
+    return [{ what: left > 0 ? `${what} expires in ${span(left)}` : `${what} expired ${span(-left)} ago`, help }];
   });
 }
 

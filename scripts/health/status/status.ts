@@ -72,7 +72,7 @@ async function feedsOf(connection: Connection, { lease }: PlatformSeen, help: Co
 
 /** The reader's token may read no secret. That leaves the feeds unchecked, and is no fault of the platform. */
 async function requireAdminKey(connection: Connection): Promise<void> {
-  connection.secrets("read Convex's admin key, which shows the feeds' ages");
+  connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");
   try {
     await adminKeyStore(connection).read();
   } catch (error) {

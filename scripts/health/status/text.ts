@@ -19,7 +19,7 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
               ...(consul.value.servers?.length
                 ? [
                     consul.value.servers
-                      .map(({ name, healthy }) => `${name} ${healthy ? "healthy" : "not healthy"}`)
+                      .map(({ name, healthy }) => `${name} ${healthy ? "healthy" : "unhealthy"}`)
                       .join(", "),
                   ]
                 : []),
@@ -35,19 +35,19 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
       [
         "clients",
         "error" in nomad
-          ? "not known"
+          ? "unknown"
           : nomad.value.nodes
               .map(
                 ({ name, status: state, eligible, draining }) =>
-                  `${name} ${state}${draining ? ", draining" : eligible ? "" : ", takes nothing new"}`,
+                  `${name} ${state}${draining ? ", draining" : eligible ? "" : ", ineligible"}`,
               )
               .join("; ") || "none registered",
       ],
       [
         "API",
         gateways.length === 0
-          ? "not known"
-          : gateways.map(({ node, problem }) => `through ${node}: ${problem ?? "answers"}`).join("; "),
+          ? "unknown"
+          : gateways.map(({ node, problem }) => `through ${node}: ${problem ?? "responds"}`).join("; "),
       ],
       ["worker", "error" in lease ? silence(lease) : workerLine(lease.value)],
     ]),
@@ -55,7 +55,7 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
 }
 
 const silence = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
-  unasked ? "not asked" : error;
+  unasked ? "not checked" : error;
 
 export function jobsText(jobs: readonly JobStatus[]): string[] {
   if (jobs.length === 0) return [];
@@ -71,7 +71,7 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
         `${running}`,
         `${healthy}`,
         allocations.length === 0
-          ? (problem ?? (kind === "service" || kind === "system" ? "" : "runs when it is due"))
+          ? (problem ?? (kind === "service" || kind === "system" ? "" : "runs on schedule or on demand"))
           : allocations
               .map(
                 (it) =>
@@ -109,9 +109,9 @@ export function momentsText(ages: readonly Age[], ends: readonly End[], now: Dat
           ? `none yet; the first is due within ${span(firstDue.getTime() - now.getTime())}`
           : `none within ${span(atMost.milliseconds)}`,
     ]),
-    ...ends.map(({ what, at }) => [what, `ends ${at.toISOString().slice(0, 10)}`]),
+    ...ends.map(({ what, at }) => [what, `expires ${at.toISOString().slice(0, 10)}`]),
   ];
-  return lines.length === 0 ? [] : ["", "Ages and ends", ...formatTable(lines)];
+  return lines.length === 0 ? [] : ["", "Freshness and expiry", ...formatTable(lines)];
 }
 
 /** Before anything else: two workers, or none. */
@@ -122,8 +122,11 @@ export function alarmText({ lease }: Pick<PlatformSeen, "lease">): string[] {
 
 export function verdictText(problems: readonly Problem[]): string[] {
   return problems.length === 0
-    ? ["All is well."]
-    : [`Not well (${problems.length}):`, ...problems.flatMap(({ what, help }) => [`  ${what}`, `      ${help}`])];
+    ? ["Healthy."]
+    : [
+        `Unhealthy (${pluralize(problems.length, "problem")}):`,
+        ...problems.flatMap(({ what, help }) => [`  ${what}`, `    Fix: ${help}`]),
+      ];
 }
 
 /** Owner, holder and phase in one line. */
@@ -134,7 +137,7 @@ function workerLine(status: LeaseStatus): string {
     verdict === "unleased"
       ? "; the legacy worker runs without it"
       : verdict === "nobody" && owner === "legacy" && !alarmOf(status)
-        ? "; a legacy worker without the lease is not seen"
+        ? "; a legacy worker without the lease would not be detected"
         : "";
   const standsBy =
     "problem" in workers
@@ -144,5 +147,5 @@ function workerLine(status: LeaseStatus): string {
     ? `${holder.side === "nomad" ? "Nomad's" : (holder.side ?? "an unknown holder's")} ` +
       `session ${holder.session.slice(0, 8)}${holder.worker ? ` on ${holder.worker.node}, ${holder.worker.phase}` : ""}${verdict === "held" ? "" : ` (${verdict})`}`
     : "nobody";
-  return `owner ${owner ?? "not set"}; lease held by ${who}${standsBy.length > 0 ? `; Nomad's stands by on ${standsBy.join(", ")}` : ""}${unleased}`;
+  return `owner ${owner ?? "not set"}; lease held by ${who}${standsBy.length > 0 ? `; Nomad's worker is in standby on ${standsBy.join(", ")}` : ""}${unleased}`;
 }
