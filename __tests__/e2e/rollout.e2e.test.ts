@@ -83,15 +83,15 @@ describeUnderLoad("a new version of the api, under load", () => {
   }, 240_000);
 
   test.each([
-    ["is never healthy", "unhealthy", /had to pass: GET \/health of gvfx-api-alloc/],
-    ["crashes", "crash", /had to pass: GET \/health of gvfx-api-alloc/],
+    ["is never healthy", "unhealthy", /health check: GET \/health of gvfx-api-alloc/],
+    ["crashes", "crash", /health check: GET \/health of gvfx-api-alloc/],
   ])(
     "a bad one that %s goes back by itself, no request fails, and the apply says why",
     async (_what, fault, message) => {
       const healthy = await versionOfDouble();
       await build(fault, { LAB_FAULT: fault, LAB_VERSION: `bad-${fault}` });
       const { load, replayed, failure } = await roll(`gvfx-lab/backend:${fault}`);
-      expect(failure).toMatch(/gvfx-api version \d+ was not taken/);
+      expect(failure).toMatch(/gvfx-api version \d+ failed to deploy/);
       expect(failure).toMatch(message);
       expect({ failed: load.failed, replayed }).toEqual({ failed: 0, replayed: 0 });
       await eventually(60, async () => expect(await running(JOBS.api)).toHaveLength(2));

@@ -79,11 +79,11 @@ function judgeUnleased(
   // Before the first deploy there is no owner, and nobody else's worker.
   if (!holder && unleased.length === 1 && (owner?.value ?? "legacy") === "legacy")
     return { verdict: "unleased", runs: `${legacys}. ${standby(workers)}`, next: [] };
-  const other = holder && `${holder.side ? workerOf(holder.side) : "an unknown worker"}, who holds the lease, and `;
+  const other = holder && `${holder.side ? workerOf(holder.side) : "an unknown worker"}, which holds the lease, and `;
   return {
     verdict: "two",
-    runs: `${other ?? ""}${legacys}${holder || unleased.length > 1 ? ": BOTH TRADE" : `, although it may not (the owner is ${owner?.value})`}`,
-    next: [`stop the legacy worker: ${commands.stopLegacy}`, `see that it is gone: ${commands.seeLegacy}`],
+    runs: `${other ?? ""}${legacys}${holder || unleased.length > 1 ? ": BOTH ARE TRADING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
+    next: [`stop the legacy worker: ${commands.stopLegacy}`, `verify that it has stopped: ${commands.seeLegacy}`],
   };
 }
 
@@ -106,8 +106,8 @@ function mayRun({ owner, names }: LeaseSeen): string {
   const side = sideOf(owner.value);
   if (side) return `${workerOf(side)} (${names.owner} is ${owner.value})`;
   return owner.value === "nobody"
-    ? `nobody (${names.owner} is nobody: the guardian's roll-back sets that, or an operator)`
-    : `nobody: ${names.owner} is "${owner.value}", which neither side goes by`;
+    ? `nobody (${names.owner} is nobody, set by a rollback or an operator)`
+    : `nobody: ${names.owner} is "${owner.value}", which is not a valid owner`;
 }
 
 function holderOf(seen: LeaseSeen): LeaseHolder | undefined {
@@ -142,13 +142,13 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
   const name = side ? workerOf(side) : "an unknown worker";
   const on = worker ? ` on ${worker.node} (allocation ${worker.allocation.slice(0, 8)})` : "";
   const since = worker ? `, ${worker.phase} since ${worker.since}` : "";
-  const again = [`look again: ${commands.status}`];
+  const again = [`check again: ${commands.status}`];
   if (side !== owner || owner === undefined) {
     const soon =
-      "It looks at the owner every second and ends its worker; one that is cut off ends itself before its session does";
+      "The holder notices the new owner within a second and stops its worker; if it cannot reach Consul, it does so before its session expires";
     return {
       verdict: "handing-over",
-      runs: `${name}${on} still holds the lease (session ${session}${since}), taken under an earlier owner. ${soon}; ${ends(seen)}`,
+      runs: `${name}${on} still holds the lease (session ${session}${since}), acquired under a previous owner. ${soon}; ${ends(seen)}`,
       next: again,
     };
   }
@@ -157,10 +157,10 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
       return { verdict: "held", runs: `${name}${on}${since}: it holds the lease (session ${session})`, next: [] };
     const reason = answering(seen.workers).find(({ state }) => state.session === session)?.state.reason;
     return worker.phase === "acquiring"
-      ? { verdict: "starting", runs: `${name}${on} has the lease and is about to start`, next: again }
+      ? { verdict: "starting", runs: `${name}${on} holds the lease and is about to start`, next: again }
       : {
           verdict: "ending",
-          runs: `${name}${on} holds the lease and is ending (${worker.phase}${reason ? `: ${reason}` : ""})`,
+          runs: `${name}${on} holds the lease and is stopping (${worker.phase}${reason ? `: ${reason}` : ""})`,
           next: again,
         };
   }
@@ -168,14 +168,14 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
     return {
       verdict: "unrenewed",
       runs:
-        `nobody that is registered: session ${session} holds the lease, and no registered worker has it. ` +
-        `Either its allocation is just being stopped, and gives it back, or nobody renews it: ${ends(seen)}`,
-      next: [...again, `if no worker takes it by then: ${commands.why}`],
+        `no registered worker: session ${session} holds the lease, but belongs to none of them. ` +
+        `Either its allocation is stopping and will release the lease, or the session was abandoned: ${ends(seen)}`,
+      next: [...again, `if no worker has acquired it by then: ${commands.why}`],
     };
   }
   return {
     verdict: "held",
-    runs: `${name} holds the lease (session ${session}); the worker itself could not be asked: ${unasked(seen, side)}. If it is gone, ${ends(seen)}`,
+    runs: `${name} holds the lease (session ${session}); the worker's state is unknown: ${unasked(seen, side)}. If the worker is down, ${ends(seen)}`,
     next: [],
   };
 }
@@ -183,12 +183,12 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
 /** What Consul does with a session that nobody renews. */
 function ends({ session }: LeaseSeen): string {
   if (session === undefined || typeof session === "string" || "problem" in session)
-    return "a session that nobody renews ends at twice its TTL, and its lock-delay later the lease is free";
-  return `a session that nobody renews ends at the latest ${session.ttlSeconds * 2} s after its last renewal, and the lease is free ${session.lockDelaySeconds} s later`;
+    return "an unrenewed session expires within twice its TTL, and the lease is free after the lock-delay";
+  return `an unrenewed session expires at most ${session.ttlSeconds * 2} s after its last renewal, and the lease is free ${session.lockDelaySeconds} s later`;
 }
 
 function unasked({ workers }: LeaseSeen, side: Side | undefined): string {
-  if (side !== "nomad") return "the legacy host is not asked from here";
+  if (side !== "nomad") return "the legacy worker is not queried";
   if ("problem" in workers) return workers.problem;
   return workers.flatMap((worker) => ("problem" in worker ? [`${worker.node}: ${worker.problem}`] : [])).join("; ");
 }
@@ -203,12 +203,12 @@ function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
       : `give it to ${workerOf(side)}: ${commands.give(side)}`;
   if (!owner)
     return nobody(
-      `the lease ${names.lease} is free, and without an owner nobody takes it`,
-      `make the key: ${commands.deploy}`,
+      `the lease ${names.lease} is free, and no worker acquires it without an owner`,
+      `create the key: ${commands.deploy}`,
     );
   switch (sideOf(owner.value)) {
     case undefined:
-      return nobody("the lease is free, and nobody may take it", ...SIDES.map(give));
+      return nobody("the lease is free, and no worker is allowed to acquire it", ...SIDES.map(give));
     case "legacy":
       // Only the wrapper takes the lease; a worker that was started by hand ignores it.
       return nobody(
@@ -219,39 +219,39 @@ function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
     case "nomad": {
       if ("problem" in workers)
         return nobody(
-          `the lease is free, and Consul did not say which workers there are (${workers.problem})`,
-          `look again: ${commands.status}`,
+          `the lease is free, and the workers could not be listed from Consul (${workers.problem})`,
+          `check again: ${commands.status}`,
           commands.why,
         );
       if (workers.length === 0)
         return nobody(
           `the lease is free, and no allocation of ${JOBS.worker} is registered`,
-          `what Nomad says: ${commands.why}`,
+          `check the job in Nomad: ${commands.why}`,
         );
       return nobody(
-        `the lease is free. ${standby(workers)} The lease of a session that ended without releasing it is free when its lock-delay is over`,
-        `look again: ${commands.status}`,
-        `what Nomad says: ${commands.why}`,
+        `the lease is free. ${standby(workers)} After a session expires, the lease cannot be acquired until the lock-delay has passed`,
+        `check again: ${commands.status}`,
+        `check the job in Nomad: ${commands.why}`,
       );
     }
   }
 }
 
 function unleasedText({ unleased }: LeaseSeen): string {
-  if (!unleased) return "A legacy worker that was started without the lease is not seen here";
+  if (!unleased) return "A legacy worker that was started without the lease would not be detected";
   return "problem" in unleased
-    ? `Whether a legacy worker runs without the lease was not seen (${unleased.problem})`
+    ? `The legacy host could not be checked for a worker without the lease (${unleased.problem})`
     : "No worker runs on the legacy host";
 }
 
 /** What Nomad's allocations do while nobody holds the lease. */
 function standby(workers: LeaseSeen["workers"]): string {
-  if ("problem" in workers || workers.length === 0) return "No worker of Nomad's is registered.";
+  if ("problem" in workers || workers.length === 0) return "No Nomad worker is registered.";
   return workers
     .map((worker) =>
       "state" in worker
         ? `Nomad's worker on ${worker.node} is in ${worker.state.phase}${worker.state.reason ? `: ${worker.state.reason}` : ""}.`
-        : `Nomad's worker on ${worker.node} could not be asked (${worker.problem}).`,
+        : `Nomad's worker on ${worker.node} could not be queried (${worker.problem}).`,
     )
     .join(" ");
 }

@@ -33,17 +33,17 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
     error instanceof UserError ? error.message : unasked(error, () => access(connection));
   const run = createActionFactory(environment, io, { explain });
   const command = new Command("lease")
-    .description("the worker's lease: who may run the worker, who runs it, and its hand-over")
+    .description("inspect the worker lease, or hand the worker over between legacy and Nomad")
     .addHelpText("after", CREDENTIALS);
 
   command
     .command("status")
-    .description("who may run the worker, who runs it, and if nobody, why and what helps")
-    .option("--json", "print it as JSON", false)
+    .description("show which side owns the worker and which runs it; if none does, the cause and the fix")
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      "\nLooks at the legacy host too, where it can: a worker without the lease is seen there alone.\n" +
-        "Exit status: 0 when exactly one worker runs, under the right owner, 1 when not, 2 when it could not be asked.",
+      "\nAlso checks the legacy host if it is reachable: a worker without the lease is visible only there.\n" +
+        "Exit status: 0 when exactly one worker runs, under the right owner, 1 when not, 2 when Consul could not be queried.",
     )
     .action(
       run(async ({ env, connection, printResult }) => {
@@ -51,7 +51,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
         const status = assessLease(await readLease(sources, () => unleased(connection)), leaseCommands(env));
         printResult(
           { environment: env.name, ...status },
-          [alarmOf(status), `The worker's lease in "${env.name}", by Consul at ${address}`, textLease(status)]
+          [alarmOf(status), `Worker lease in "${env.name}" (Consul at ${address})`, textLease(status)]
             .filter(Boolean)
             .join("\n"),
         );
@@ -62,17 +62,17 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
   command
     .command("give")
     .description(
-      "give the worker to the other side: changes the owner by check-and-set, and waits until the new side has the lease",
+      "hand the worker over: change the owner by check-and-set, and wait until the new owner holds the lease",
     )
-    .addArgument(new Argument("<side>", "who is to run it").choices(SIDES))
+    .addArgument(new Argument("<side>", "the new owner").choices(SIDES))
     .addOption(
-      new Option("--timeout <duration>", "how long to wait for the new side, for example 90s")
+      new Option("--timeout <duration>", "how long to wait for the new owner, for example 90s")
         .argParser(parseDuration)
         .default(GIVE_TIMEOUT, GIVE_TIMEOUT.toString()),
     )
     .option(
       LEGACY_STOPPED,
-      "for nomad: you state that no legacy worker runs outside the lease; needed while legacy does not hold the lease, which cannot show such a worker",
+      "confirm that no legacy worker runs without the lease; required for nomad unless legacy holds the lease",
       false,
     )
     .option("--json", "print the result as JSON", false)
@@ -80,11 +80,11 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
       "after",
       "\nNeither side is started or stopped: both stand by, or run, under the lease. " +
         "Safe to interrupt and to repeat.\n" +
-        "Refused while a data move or a cutover has not ended on any machine: those commands give the worker themselves. " +
-        "To see a cutover, this command needs NOMAD_TOKEN and NOMAD_CACERT.\n" +
-        "A legacy worker that does not wait under the lease is stopped and started by hand: docs/guides/legacy-lease.md.\n" +
-        "Exit status: 0 when the new side has the lease, 1 when not or when it was refused, " +
-        "2 when it could not be asked, 130 when interrupted.",
+        "Refused while a data move or a cutover is unfinished on any machine: those commands hand the worker over themselves. " +
+        "To detect a cutover, this command needs NOMAD_TOKEN and NOMAD_CACERT.\n" +
+        "Stop and start a legacy worker manually if it does not run under the lease: docs/guides/legacy-lease.md.\n" +
+        "Exit status: 0 when the new owner holds the lease, 1 when not or when the handover was refused, " +
+        "2 when Consul could not be queried, 130 when interrupted.",
     )
     .action(
       run(
@@ -96,7 +96,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
           const { sources, address } = access(connection);
           const commands = leaseCommands(env);
           const say = json ? () => undefined : write;
-          say(`The worker of "${env.name}" is to be given to ${to}, by Consul at ${address}`);
+          say(`Handing the worker of "${env.name}" over to ${to} (Consul at ${address})`);
           if (to === "nomad" && env.nomad.adopt) await refuseForeignApp(env, connection.nomad("cutover-operator"));
           const result = await giveWorker(sources, to, {
             commands,
@@ -123,5 +123,5 @@ function statusOf({ outcome }: GiveResult): number {
 }
 
 const CREDENTIALS = `
-Reads CONSUL_HTTP_TOKEN (the cutover operator's), CONSUL_CACERT (PEM file), and CONSUL_HTTP_ADDR when Consul is not
-to be reached at the environment's address. The lab (GVFX_ENV=lab) needs none: its credentials are in its states.`;
+Reads CONSUL_HTTP_TOKEN (the cutover operator's), CONSUL_CACERT (PEM file), and CONSUL_HTTP_ADDR to override the
+environment's Consul address. The lab (GVFX_ENV=lab) needs none: its credentials come from its Terraform state.`;

@@ -5,21 +5,24 @@ import type { LeaseAccess } from "./lease-access";
 import { KeysHidden } from "../systems/consul/cluster";
 import { consulCurlHint } from "../systems/consul/client";
 
-const NEEDED = "the cutover operator's token: it reads both keys and writes the owner";
+const NEEDED = "the cutover operator's token, which can read both keys and write the owner";
 
 /** @param open the way that was taken; it throws where there is none */
 export async function unasked(
   error: unknown,
   open: () => Pick<LeaseAccess, "address" | "caVariable" | "caGiven">,
 ): Promise<string> {
-  const said = (what: string, mend: string): string => `who runs the worker could not be asked: ${what}\n  ${mend}`;
-  if (error instanceof KeysHidden) return said(error.message, `CONSUL_HTTP_TOKEN: ${NEEDED}`);
+  const said = (what: string, mend: string): string => `the worker lease could not be queried: ${what}\n  Fix: ${mend}`;
+  if (error instanceof KeysHidden) return said(error.message, `set CONSUL_HTTP_TOKEN to ${NEEDED}`);
   if (error instanceof UnexpectedResponse && error.status === 403)
-    return said(`${error.message}: Consul does not know the token, or refuses it this`, `CONSUL_HTTP_TOKEN: ${NEEDED}`);
+    return said(
+      `${error.message}: the token is unknown to Consul, or lacks permission`,
+      `set CONSUL_HTTP_TOKEN to ${NEEDED}`,
+    );
   if (error instanceof UnexpectedResponse && error.status >= 500)
     return said(
-      `${error.message}: its servers have no leader, or it cannot be reached from the one that was asked`,
-      "Wait for an election (seconds) and repeat; then on a Consul server: consul operator raft list-peers",
+      `${error.message}: Consul has no leader, or the queried server cannot reach it`,
+      "wait a few seconds for an election and retry. If it persists, run on a Consul server: consul operator raft list-peers",
     );
   let access: ReturnType<typeof open>;
   try {

@@ -21,9 +21,9 @@ export const LOOK_EVERY = Duration.ms(250);
 
 /** Nomad's side needs no such guard: its allocation always waits under the lease. */
 const BY_HAND =
-  "Nomad's worker ends under the lease. " +
-  "A legacy worker that waits under the lease starts then by itself. " +
-  "Start any other by hand, once the lease is given back (docs/guides/legacy-lease.md)";
+  "Nomad's worker stops and releases the lease. " +
+  "A legacy worker in standby under the lease then starts automatically. " +
+  "Otherwise start it manually, once the lease is released (docs/guides/legacy-lease.md)";
 
 export interface GiveOptions {
   readonly commands: Commands;
@@ -119,7 +119,7 @@ async function handOver(
   const { say = () => undefined, now = () => performance.now() } = options;
   const began = now();
   const isSet = owner.value === to;
-  if (isSet) say(`the owner is ${to} already; nothing was changed, waiting until it has the lease`);
+  if (isSet) say(`the owner is already ${to}; waiting until it holds the lease`);
   else {
     const workers = to === "nomad" ? await unleasedNow(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
@@ -143,7 +143,9 @@ async function unleasedNow({ seeUnleased, say = () => undefined }: GiveOptions):
   try {
     return (await seeUnleased?.()) ?? [];
   } catch (error) {
-    say(`whether a legacy worker runs was not seen (${(error as Error).message}): you state that none does`);
+    say(
+      `the legacy host could not be checked (${(error as Error).message}); assuming that no worker runs there without the lease`,
+    );
     return [];
   }
 }
@@ -194,7 +196,7 @@ async function waitForHolder(
   const onKeys = ({ lease }: LeaseKeys): void => {
     if (held !== undefined && releasedAfterMs === undefined && lease.session !== held) {
       releasedAfterMs = now() - began;
-      say(`the lease was given back after ${formatElapsed(releasedAfterMs)}`);
+      say(`the lease was released after ${formatElapsed(releasedAfterMs)}`);
     }
   };
   while (!signal?.aborted) {

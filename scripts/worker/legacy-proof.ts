@@ -18,11 +18,11 @@ export function legacyUnderLease({ holder }: Pick<LeaseStatus, "holder">): boole
 /** What was refused, why, and both ways to mend it. */
 export function textUnproven({ runs }: LeaseStatus, commands: Commands): string {
   return [
-    `Nothing was changed: the legacy worker does not hold the lease, so nothing shows whether one runs. Found: ${runs}.`,
-    "A legacy worker that was started without the lease would go on, and Nomad's would start beside it at once: both would trade.",
-    "  either   stop the legacy worker as docs/guides/legacy-lease.md does in step 6, by its pid file, and see that none is left",
-    `           (nothing is printed, or the lease's own program alone): ${commands.seeLegacy}`,
-    `           then say so: ${commands.give("nomad", { legacyWorkerStopped: true })}`,
-    `  or       run it under the lease, which then ends it before Nomad's starts: docs/guides/legacy-lease.md; and repeat: ${commands.give("nomad")}`,
+    `Nothing was changed: the legacy worker does not hold the lease, so the lease cannot show whether one runs. Found: ${runs}.`,
+    "A legacy worker that was started without the lease would keep running alongside Nomad's, and both would trade.",
+    "  Fix:     stop the legacy worker by its pid file (docs/guides/legacy-lease.md, step 6), and verify that none is left",
+    `           (this prints nothing, or only the lease program): ${commands.seeLegacy}`,
+    `           then confirm it: ${commands.give("nomad", { legacyWorkerStopped: true })}`,
+    `  or       run it under the lease, which stops it before Nomad's starts: docs/guides/legacy-lease.md; then retry: ${commands.give("nomad")}`,
   ].join("\n");
 }

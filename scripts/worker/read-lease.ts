@@ -51,6 +51,6 @@ async function orProblem<T>(ask: () => Promise<T>): Promise<T | { readonly probl
   try {
     return await ask();
   } catch (error) {
-    return { problem: error instanceof z.ZodError ? "answered in a form that is not known" : (error as Error).message };
+    return { problem: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };
   }
 }

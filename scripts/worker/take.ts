@@ -40,7 +40,7 @@ export async function takeWorker(
     if (signal?.aborted) return { outcome: "interrupted", changed: false };
     if (now() - began >= timeout.milliseconds)
       throw new Error(
-        `${sources.keys.owner} could not be set to nobody: another client keeps changing it. See who: gvfx lease status`,
+        `${sources.keys.owner} could not be set to nobody: another client keeps changing it. Fix: stop that client, then check: gvfx lease status`,
       );
     if (await sources.setOwner("nobody", key.index)) break;
     const again = await sources.readKeys();

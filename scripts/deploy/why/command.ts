@@ -14,13 +14,13 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
   const run = createActionFactory(environment, io);
   return declareExitCodes(new Command("why"), { onError: EXIT.failed })
     .description(
-      "say why the newest deployment of a job failed: version, allocation, events, and the check that had to pass; and which system job stays dead on a node",
+      "show why a job's latest deployment failed (version, allocations, events, health checks), and which system jobs are down on a node",
     )
-    .argument("[job...]", "jobs to look at (default: all)")
+    .argument("[job...]", "jobs to check (default: all)")
     .addHelpText(
       "after",
-      "\nReads NOMAD_TOKEN, and NOMAD_CACERT (PEM file) where the environment has no authority file; the lab needs neither.\n" +
-        "Exit status: 0 when no newest deployment failed and no system job is dead, 1 when one is.",
+      "\nReads NOMAD_TOKEN, and NOMAD_CACERT (PEM file) if the environment has no CA file; the lab needs neither.\n" +
+        "Exit status: 0 when no job's latest deployment failed and no system job is down, 1 otherwise.",
     )
     .action(
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
@@ -35,7 +35,7 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         for (const failure of failures) write(formatFailedDeployment(failure, commandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
         if (failures.length + dead.length > 0) return EXIT.failed;
-        write("no job's newest deployment failed, and no system job is dead");
+        write("no job's latest deployment failed, and no system job is down");
         return EXIT.ok;
       }),
     );

@@ -74,9 +74,9 @@ const ACTIVE_STATUSES: ReadonlySet<string> = new Set(["running", "pending", "unk
 
 export function formatDeadAllocation({ job, id, node, reason }: DeadAllocation, namespace: string): string {
   return [
-    `${job} does not run on ${node}: ${id ? `allocation ${id.slice(0, 8)} ended` : "it has no allocation there"}, and Nomad does not place a system job again by itself`,
+    `${job} is not running on ${node}: ${id ? `allocation ${id.slice(0, 8)} terminated` : "it has no allocation there"}, and Nomad does not reschedule system jobs`,
     `  ${reason}`,
-    `  mend it, with the operator's token: ${evaluationCommand(namespace, job)}`,
+    `  Fix: with the operator's token, run ${evaluationCommand(namespace, job)}`,
   ].join("\n");
 }
 
@@ -84,5 +84,5 @@ function formatReason(states: NonNullable<Allocation["TaskStates"]>): string {
   const [first] = Object.entries(states).flatMap(([task, { Events }]) =>
     (Events ?? []).slice(-1).map((event) => `${task}: ${formatTaskEvent(event)}`),
   );
-  return first ?? "Nomad gives no reason";
+  return first ?? "Nomad reports no reason";
 }

@@ -120,14 +120,14 @@ export function formatFailedDeployment(
   logs: (job: string, allocation: string) => string,
 ): string {
   return [
-    `${job} version ${version} was not taken: ${description}`,
+    `${job} version ${version} failed to deploy: ${description}`,
     ...images.map((image) => `  image ${image}`),
-    ...checks.map((check) => `  had to pass: ${check}`),
+    ...checks.map((check) => `  health check: ${check}`),
     ...allocations.flatMap(({ id, node, events }) => [
       `  allocation ${id.slice(0, 8)} on ${node}:`,
       ...events.map((event) => `    ${event}`),
     ]),
-    ...(allocations.length > 0 ? [`  its logs: ${logs(job, allocations[0].id)}`] : []),
+    ...(allocations.length > 0 ? [`  logs: ${logs(job, allocations[0].id)}`] : []),
   ].join("\n");
 }
 
