@@ -147,6 +147,6 @@ test("a Postgres that accepts connections and says nothing is down", async () =>
   const url = `postgres://127.0.0.1:${(postgresDouble.address() as AddressInfo).port}`;
   await checkEndpoint(url, 30_000);
   frozen = true;
-  await expect(checkEndpoint(url, 50)).rejects.toThrow("no answer");
+  await expect(checkEndpoint(url, 50)).rejects.toThrow("no response");
   postgresDouble.close();
 });

@@ -43,8 +43,8 @@ describe("the watch", () => {
     expect(said).toEqual([]);
     for (const minutes of [41, 42, 100, 102]) await after(minutes, looking);
     expect(said.map(({ severity, summary }) => [severity, summary.split(":")[0]])).toEqual([
-      ["critical", "the newest backup is 41 min old, and 40 min are late"],
-      ["critical", "the newest backup is 102 min old, and 40 min are late"],
+      ["critical", "the newest backup is 41 min old, over the limit of 40 min"],
+      ["critical", "the newest backup is 102 min old, over the limit of 40 min"],
     ]);
     expect(said[0]).toMatchObject({
       summary: expect.stringContaining("nomad job status -namespace gvfx gvfx-backup"),
@@ -53,7 +53,7 @@ describe("the watch", () => {
     backup({ recoveryPoint: at(105), lastSuccess: at(106) });
     await after(107, looking);
     expect(said.slice(2)).toEqual([
-      expect.objectContaining({ severity: "info", summary: "the newest backup is 2 min old: in time again" }),
+      expect.objectContaining({ severity: "info", summary: "Resolved: the newest backup is 2 min old" }),
     ]);
     expect(
       server.requests.every(

@@ -230,7 +230,7 @@ for (const [runtime, command] of RUNTIMES) {
       await scene.until("the alert", () =>
         scene.alerts
           .find((alert) => alert.trigger === "duplicateIngestionRuns" && alert.verdict === "fail")
-          ?.summary.includes("Roll the cutover back"),
+          ?.summary.includes("Roll back the cutover"),
       );
       await scene.until("the entry", () =>
         scene.nomad
@@ -266,7 +266,7 @@ describe("a gateway that failed", () => {
         async () =>
           (await scene.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
       );
-      expect(scene.output).toContain("evaluated, try 1");
+      expect(scene.output).toContain("evaluated, attempt 1");
       expect(
         scene.nomadRequests
           .filter(({ path }) => path.endsWith("/evaluate"))

@@ -31,7 +31,7 @@ test("a fault is told once, however often Prometheus sends it, and once when it 
   for (let minute = 0; minute < 10; minute++, now += 60_000) expect(await isOver()).toBe(200);
   expect(told).toEqual([
     ["critical", "server-2 does not answer. gvfx status"],
-    ["info", "It is over: server-2 does not answer"],
+    ["info", "Resolved: server-2 does not answer"],
   ]);
 });
 

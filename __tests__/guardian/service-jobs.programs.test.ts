@@ -61,9 +61,9 @@ describe("a job that Nomad has given up", () => {
     await during(watch, 10 * SECOND);
     expect(said).toEqual([
       expect.stringMatching(
-        /^critical gvfx-api does not run as it should, and Nomad has given it up \(Vault: .* is tried again every 60 s. See: gvfx why gvfx-api$/,
+        /^critical gvfx-api is unhealthy, and Nomad does not retry its failed deployment \(Vault: .* is retried every 60 s. See: gvfx why gvfx-api$/,
       ),
-      "info gvfx-api runs again",
+      "info gvfx-api is running again",
     ]);
   });
 
@@ -97,7 +97,7 @@ describe("a job that Nomad has given up", () => {
     await during(watch, MINUTE);
     expect([nomad.asked, said]).toEqual([
       [],
-      [expect.stringMatching(/no version of it was ever healthy.*gvfx deploy$/)],
+      [expect.stringMatching(/it has no healthy version to revert to.*gvfx deploy$/)],
     ]);
   });
 });

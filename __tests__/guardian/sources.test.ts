@@ -114,7 +114,10 @@ describe("a read of what ingestion leaves", () => {
     server = await double(
       () => new Promise((resolve) => setTimeout(() => resolve({ status: 200, body: { data: [] } }), 600)),
     );
-    expect((await read(true)).duplicates).toHaveProperty("missing", expect.stringContaining("no answer within 300 ms"));
+    expect((await read(true)).duplicates).toHaveProperty(
+      "missing",
+      expect.stringContaining("no response within 300 ms"),
+    );
   });
 
   test("pages are read until they reach behind the window; where they never do, nothing is concluded", async () => {

@@ -62,7 +62,7 @@ describe("the watch over system jobs", () => {
     expect(watch.reading()).toEqual({ evaluations: { "gvfx-gateway": 1 }, failed: { "gvfx-gateway": 0 } });
     expect(log).toEqual([
       expect.stringMatching(
-        /^warning gvfx-gateway does not run on server-1: its allocation 00000001 failed \(Failed tasks; Setup Failure: pre-run hook "identity" failed: Permission denied\).*: evaluated, try 1; the next in 30 s/,
+        /^warning gvfx-gateway is not running on server-1: its allocation 00000001 failed \(Failed tasks; Setup Failure: pre-run hook "identity" failed: Permission denied\).*: evaluated, attempt 1; the next in 30 s/,
       ),
     ]);
     expect(said).toEqual([]);
@@ -105,7 +105,7 @@ describe("the watch over system jobs", () => {
     nomad.collect("server-2");
     await during(MINUTE);
     expect(seconds()).toEqual([0]);
-    expect(log[0]).toContain("gvfx-gateway does not run on server-2: it has no allocation there");
+    expect(log[0]).toContain("gvfx-gateway is not running on server-2: it has no allocation there");
     expect(nomad.newest("server-2").ClientStatus).toBe("running");
   });
 
@@ -168,7 +168,7 @@ describe("the watch over system jobs", () => {
       {
         severity: "critical",
         summary: expect.stringMatching(
-          /^gvfx-gateway does not run on server-1: .* was evaluated, and that did not help in 3 tries. See: nomad alloc status -namespace gvfx 0000/,
+          /^gvfx-gateway is not running on server-1: .* was evaluated 3 times without success. See: nomad alloc status -namespace gvfx 0000/,
         ),
         facts: expect.objectContaining({ job: "gvfx-gateway", node: "server-1", tries: 3 }),
       },
@@ -180,7 +180,10 @@ describe("the watch over system jobs", () => {
     nomad.becomes = "running";
     await during(25 * MINUTE);
     expect(said.slice(2)).toEqual([
-      expect.objectContaining({ severity: "info", summary: "gvfx-gateway runs again on server-1, for 10 min now" }),
+      expect.objectContaining({
+        severity: "info",
+        summary: "gvfx-gateway has been running again on server-1 for 10 min",
+      }),
     ]);
     nomad.evaluations.length = 0;
     const failedAt = now / SECOND;
@@ -216,7 +219,7 @@ describe("the watch over system jobs", () => {
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringContaining(
-          "could not be evaluated in 3 tries (POST of the evaluation answered 403: the guardian's policy lacks it; deploy foundation). By hand: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
+          "could not be evaluated in 3 attempts (POST of the evaluation answered 403: the guardian's policy lacks this permission; deploy foundation). Fix: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
         ),
       }),
     ]);
@@ -227,7 +230,7 @@ describe("the watch over system jobs", () => {
     nomad.refuses = { GET: 403 };
     await during(MINUTE);
     expect(log).toEqual([
-      "warning gvfx-gateway cannot be looked at, so a failed allocation of it would stay dead: GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks it; deploy foundation",
+      "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks this permission; deploy foundation",
     ]);
     const none = {
       triggers: {},

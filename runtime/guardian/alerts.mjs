@@ -30,7 +30,7 @@ export class Alerts {
       onFailure: (error) => {
         this.failure = describe(error);
         if (error instanceof Rejected) this.backlog.notBefore = Math.max(this.backlog.notBefore, now() + error.retryAfterMs);
-        log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} wait: ${this.failure}`);
+        log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} queued: ${this.failure}`);
       },
       now,
     });

@@ -29,6 +29,6 @@ export const lives = ({ ClientStatus }) => ["running", "pending", "unknown"].inc
 /** What it died of, as far as Nomad says. @param {Allocation} allocation */
 export function reasonOf({ ClientDescription, TaskStates }) {
   const event = Object.values(TaskStates ?? {}).flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
-  const text = [ClientDescription, event && [event.Type, event.DisplayMessage].filter(Boolean).join(": ")].filter(Boolean).join("; ") || "Nomad gives no reason";
+  const text = [ClientDescription, event && [event.Type, event.DisplayMessage].filter(Boolean).join(": ")].filter(Boolean).join("; ") || "Nomad reports no reason";
   return text.length > LONGEST_REASON ? `${text.slice(0, LONGEST_REASON)}…` : text;
 }

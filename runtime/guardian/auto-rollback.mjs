@@ -42,8 +42,8 @@ export class AutoRollback {
   advise() {
     if (!this.settings.legacyHealthUrl) return "";
     return this.settings.mode === "act"
-      ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert says which."
-      : "Roll the cutover back: the worker away from Nomad first, then the legacy worker, then traffic.";
+      ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert reports the outcome."
+      : "Roll back the cutover: stop Nomad's worker, start the legacy worker, then switch traffic. Fix: gvfx cutover roll-back";
   }
 
   /**
@@ -69,7 +69,7 @@ export class AutoRollback {
     } catch (error) {
       this.runtime.log(
         "error",
-        `the roll-back is not complete and is tried again in the next round: ${describe(error)}`,
+        `the rollback is incomplete and will be retried in the next round: ${describe(error)}`,
       );
     }
     return undefined;
@@ -87,7 +87,7 @@ export class AutoRollback {
     const next =
       key === this.settings.keys.workerOwner
         ? "Start the legacy worker now: nothing ingests until it runs."
-        : "Users land on legacy.";
+        : "Traffic now goes to legacy.";
     this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, facts);
   }
 

@@ -26,14 +26,14 @@ export function findings(status, { lateAfterMs, copies }, now, since) {
     if (Number.isNaN(at)) return { what, late: now - since > lateAfterMs, at: undefined, summary: `there is no ${name} yet: the data is only on the data node. ${look}` };
     const minutes = Math.floor((now - at) / 60_000);
     return now - at > lateAfterMs
-      ? { what, late: true, at, summary: `the newest ${name} is ${minutes} min old, and ${Math.round(lateAfterMs / 60_000)} min are late: ` +
+      ? { what, late: true, at, summary: `the newest ${name} is ${minutes} min old, over the limit of ${Math.round(lateAfterMs / 60_000)} min: ` +
           `if the data node is lost, so is everything written since. ${look}` }
       : { what, late: false, at, summary: `the newest ${name} is ${minutes} min old` };
   };
   const failure = status?.failure && (status.lastFailure ?? "") > (status.lastSuccess ?? "") ? `The last run failed: ${status.failure}. ` : "";
   return [
     one("backup", "backup", status?.recoveryPoint, `${failure}See: nomad job status -namespace gvfx gvfx-backup, and docs/guides/backup.md`),
-    ...(copies ? [one("copy", "second copy of the backup", status?.copied, `${status?.warning ? `${status.warning}. ` : ""}See the log of the task restic of gvfx-backup`)] : []),
+    ...(copies ? [one("copy", "second copy of the backup", status?.copied, `${status?.warning ? `${status.warning}. ` : ""}See the log of gvfx-backup's restic task`)] : []),
   ];
 }
 
@@ -95,7 +95,7 @@ export class BackupWatch {
       } else if (!late && said !== undefined) {
         this.said.delete(what);
         this.log("info", summary);
-        this.alert("info", `${summary}: in time again`, { ...this.status });
+        this.alert("info", `Resolved: ${summary}`, { ...this.status });
       }
     }
   }

@@ -53,7 +53,7 @@ export function listFindings(seen, { endpoints, maxSilenceMs = Infinity }, expec
   if (expected.data && (errors.data || seen.fresh === false || silent)) {
     const text = errors.data
       ? `The API cannot read market data (${errors.data})`
-      : "No new market data arrives: the exchange is unreachable, or the worker hangs";
+      : "No new market data arrives: the exchange is unreachable, or the worker is hung";
     findings.push({ id: "data", plannable: true, confirmed: silent, explained: findings.some(blocksData), text });
   }
   return findings;

@@ -58,7 +58,7 @@ export class GivenUpJobs {
     } catch (error) {
       const reason = describe(error);
       // The first time only: a Nomad without a leader would fill the log.
-      if (this.trouble.get(id) !== reason) this.log("warning", `${id} cannot be looked at or brought back, so it stays down if Nomad has given it up: ${reason}`);
+      if (this.trouble.get(id) !== reason) this.log("warning", `${id} cannot be checked or reverted, so it stays down if its deployment failed: ${reason}`);
       this.trouble.set(id, reason);
     }
   }
@@ -90,16 +90,16 @@ export class GivenUpJobs {
     if ((to === undefined || lost.tries > alertAfter) && (lost.saidAt === undefined || now - lost.saidAt >= REMIND_MS)) {
       lost.saidAt = now;
       const tried = to === undefined
-        ? "no version of it was ever healthy, so there is none to go back to. Deploy it again: gvfx deploy"
-        : `the last version that was healthy is tried again every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
-      const summary = `${id} does not run as it should, and Nomad has given it up (${why}); ${tried}`;
+        ? "it has no healthy version to revert to. Fix: gvfx deploy"
+        : `the last healthy version is retried every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
+      const summary = `${id} is unhealthy, and Nomad does not retry its failed deployment (${why}); ${tried}`;
       this.log("error", summary);
       this.alert("critical", summary, { job: id, namespace, tries: lost.tries });
     }
     if (to === undefined) return;
     await this.nomad.revert(id, { from: version, to, tag: TAG });
     this.revivals.set(id, (this.revivals.get(id) ?? 0) + 1);
-    this.log("warning", `${id}: Nomad had given it up (${why}); version ${to}, the last one that was healthy, is run again, try ${lost.tries}`);
+    this.log("warning", `${id}: its deployment failed (${why}); reverted to the last healthy version, ${to}, attempt ${lost.tries}`);
   }
 
   /** @param {string} id */
@@ -107,7 +107,7 @@ export class GivenUpJobs {
     const lost = this.lost.get(id);
     this.lost.delete(id);
     if (lost?.saidAt === undefined) return;
-    const summary = `${id} runs again`;
+    const summary = `${id} is running again`;
     this.log("info", summary);
     this.alert("info", summary, { job: id });
   }

@@ -32,14 +32,14 @@ export function call(url, { method = "GET", headers = {}, body, socketPath, veri
       let size = 0;
       res.on("data", (/** @type {Buffer} */ chunk) => {
         size += chunk.length;
-        if (size > MAX_BODY_BYTES) req.destroy(new Error(`answer exceeds ${MAX_BODY_BYTES} bytes`));
+        if (size > MAX_BODY_BYTES) req.destroy(new Error(`response exceeds ${MAX_BODY_BYTES} bytes`));
         else chunks.push(chunk);
       });
       res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8"), retryAfter: res.headers["retry-after"] })));
       res.on("error", (error) => finish(() => reject(error)));
     });
     const timer = setTimeout(() => {
-      finish(() => reject(Object.assign(new Error(`no answer within ${timeoutMs} ms`), { code: "TIMEOUT" })));
+      finish(() => reject(Object.assign(new Error(`no response within ${timeoutMs} ms`), { code: "TIMEOUT" })));
       req.destroy();
     }, timeoutMs);
     let done = false;

@@ -62,7 +62,7 @@ export class Incident {
     const fix =
       kind === "kill-switch"
         ? "switch it off in the app when it is safe to trade"
-        : "run gvfx status, which names the next step";
+        : "run gvfx status, which shows the next step";
     this.notify(this.open.kind, "critical", `${formatFindings(findings)} Fix: ${fix}.`, {
       causes: causes.join(" "),
       symptoms: symptoms.join(" "),
@@ -88,7 +88,7 @@ export class Incident {
       this.notify(
         open.kind,
         "warning",
-        `The app runs again, but the cause remains. ${formatFindings(findings)}`,
+        `The app has recovered, but the cause remains. ${formatFindings(findings)}`,
         facts,
       );
     }

@@ -36,7 +36,7 @@ export class Ledger {
       limit: MOST_WAITING,
       // A summary repeats the entries around it.
       expendable: (entry) => entry.items.kind === "summary",
-      onFailure: (error) => log("warning", `the ledger cannot be written, ${this.backlog.waiting.length} entries wait: ${describe(error)}`),
+      onFailure: (error) => log("warning", `the ledger cannot be written, ${this.backlog.waiting.length} entries queued: ${describe(error)}`),
       now,
     });
   }
@@ -63,7 +63,7 @@ export class Ledger {
       const present = await this.request("GET", name, "");
       if (present.status !== 200) throw new Error(`GET of ${name} answered ${present.status}`);
       if (parsed(present.text)?.Items?.id === entry.items.id) return;
-      this.log("warning", `${name} is another entry; ${entry.items.id} is written beside it`);
+      this.log("warning", `${name} holds another entry; ${entry.items.id} is written under the next free name`);
     }
   }
 

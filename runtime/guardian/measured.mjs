@@ -49,7 +49,7 @@ export class MeasuredAlerts {
     if (!over && isRecent) return;
     const { alertname, severity = "warning", ...facts } = labels;
     const summary = annotations.summary ?? alertname;
-    if (over) this.tell("info", `It is over: ${summary}`, { alert: alertname, ...facts });
+    if (over) this.tell("info", `Resolved: ${summary}`, { alert: alertname, ...facts });
     else this.tell(severity, `${summary}. ${annotations.help ?? ""}`.trim(), { alert: alertname, ...facts });
   }
 }

@@ -3,16 +3,16 @@ import { createServer } from "node:http";
 
 /** Times are seconds since 1970. @type {Readonly<Record<string, string>>} */
 const BACKUP_HELP = {
-  age_seconds: "Age of the state that the newest backup holds",
+  age_seconds: "Age of the newest backup's recovery point",
   last_success: "Time at which the newest backup was stored",
-  last_failure: "Time of the newest run that failed",
-  last_check: "Time of the newest check of the repository without a finding",
-  copy_age_seconds: "Age of the state that the newest copy in S3 holds",
-  size_bytes: "What the newest backup holds",
+  last_failure: "Time of the last failed run",
+  last_check: "Time of the last successful repository check",
+  copy_age_seconds: "Age of the newest recovery point in S3",
+  size_bytes: "Size of the newest backup",
   duration_seconds: "How long the newest backup took",
-  late_after_seconds: "An older backup is an alert",
+  late_after_seconds: "Alert threshold for the backup's age",
   lag_seconds: "Age of the continuous backup's newest recovery point; absent while the stream has no base backup",
-  max_lag_seconds: "A larger lag is an alert",
+  max_lag_seconds: "Alert threshold for the lag",
 };
 
 const VERDICTS = ["pass", "fail", "inconclusive"];
@@ -40,19 +40,19 @@ export function metricsText(reading) {
   const family = (name, type, help, samples) => [`# HELP gvfx_guardian_${name} ${help}`, `# TYPE gvfx_guardian_${name} ${type}`, ...samples.map(([labels, value]) => `gvfx_guardian_${name}${labels && `{${labels}}`} ${value}`)];
   const byJob = (/** @type {Readonly<Record<string, number>>} */ values) => Object.entries(values).map(([job, value]) => /** @type {[string, number]} */ ([`job="${job}"`, value]));
   const lines = [
-    ...family("trigger_value", "gauge", "Last value of a roll-back trigger; absent while it was not judged", triggers.flatMap(([name, t]) => (t.value === null ? [] : [[`trigger="${name}"`, t.value]]))),
-    ...family("trigger_threshold", "gauge", "More than this fails", triggers.map(([name, t]) => [`trigger="${name}"`, t.threshold])),
+    ...family("trigger_value", "gauge", "Last value of a rollback trigger; absent without a verdict", triggers.flatMap(([name, t]) => (t.value === null ? [] : [[`trigger="${name}"`, t.value]]))),
+    ...family("trigger_threshold", "gauge", "Value above which the trigger fails", triggers.map(([name, t]) => [`trigger="${name}"`, t.threshold])),
     ...family("trigger_samples", "gauge", "Samples with data in the window", triggers.map(([name, t]) => [`trigger="${name}"`, t.answered])),
     ...family("trigger_attempts", "gauge", "Samples in the window", triggers.map(([name, t]) => [`trigger="${name}"`, t.attempted])),
-    ...family("trigger_verdict", "gauge", "1 for the verdict that a trigger has", triggers.flatMap(([name, t]) => VERDICTS.map((verdict) => /** @type {[string, number]} */ ([`trigger="${name}",verdict="${verdict}"`, Number(t.verdict === verdict)])))),
+    ...family("trigger_verdict", "gauge", "1 for the trigger's current verdict", triggers.flatMap(([name, t]) => VERDICTS.map((verdict) => /** @type {[string, number]} */ ([`trigger="${name}",verdict="${verdict}"`, Number(t.verdict === verdict)])))),
     ...family("verdict", "gauge", "1 for the verdict over all triggers", VERDICTS.map((verdict) => [`verdict="${verdict}"`, Number(reading.overall === verdict)])),
     ...family("switches", "gauge", "Always 1; owner of the worker and target of traffic as last read", [[`worker_owner="${reading.switches.workerOwner}",traffic="${reading.switches.traffic}"`, 1]]),
-    ...family("evaluations_total", "counter", "Evaluations of a system job that Nomad was asked for, since a node did not run it", byJob(reading.systemJobs.evaluations)),
-    ...family("failed_allocations", "gauge", "Nodes that are ready and eligible and do not run a system job; absent while it is not known", byJob(reading.systemJobs.failed)),
-    ...family("revivals_total", "counter", "Versions of a job that were run again, since Nomad had given it up", byJob(reading.revivals)),
-    ...family("spread_total", "counter", "Copies of a service that were moved, since all ran on one node", byJob(reading.spread)),
+    ...family("evaluations_total", "counter", "Evaluations requested for a system job that was missing on a node", byJob(reading.systemJobs.evaluations)),
+    ...family("failed_allocations", "gauge", "Nodes that are ready and eligible and do not run a system job; absent while unknown", byJob(reading.systemJobs.failed)),
+    ...family("revivals_total", "counter", "Reverts of a job after a failed deployment", byJob(reading.revivals)),
+    ...family("spread_total", "counter", "Replicas moved because all ran on one node", byJob(reading.spread)),
     ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(reading.versions)),
-    ...family("procedure", "gauge", "1 for each procedure that is at work, a cutover or a drill for example", reading.procedures.map((kind) => [`kind="${kind}"`, 1])),
+    ...family("procedure", "gauge", "1 for each running procedure, such as a cutover or a drill", reading.procedures.map((kind) => [`kind="${kind}"`, 1])),
     ...family("outage", "gauge", "1 for each cause or symptom that was paged for and has not recovered", (reading.outages ?? []).map((id) => [`finding="${id}"`, 1])),
     ...Object.entries(reading.gauges).flatMap(([name, value]) => family(name, "gauge", name.replaceAll("_", " "), [["", value]])),
     ...Object.entries(reading.counters).flatMap(([name, value]) => family(name, "counter", name.replaceAll("_", " "), [["", value]])),

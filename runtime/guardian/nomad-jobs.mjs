@@ -63,7 +63,7 @@ export class NomadJobs {
     const untag = () => this.request("DELETE", `${path}/versions/${tag}/tag`);
     // A guardian that died here has left its tag.
     await untag();
-    await this.send("POST", `${path}/versions/${tag}/tag`, "of a version's tag", { Version: from, Description: "did not get healthy, nor did Nomad try it again" });
+    await this.send("POST", `${path}/versions/${tag}/tag`, "of a version's tag", { Version: from, Description: "failed deployment that Nomad did not retry" });
     try {
       await this.send("POST", `${path}/revert`, "of the revert", { JobID: id, JobVersion: to, EnforcePriorVersion: from });
     } finally {
@@ -97,5 +97,5 @@ export class NomadJobs {
 
 /** @param {number} status */
 function hint(status) {
-  return status === 403 ? ": the guardian's policy lacks it; deploy foundation" : "";
+  return status === 403 ? ": the guardian's policy lacks this permission; deploy foundation" : "";
 }

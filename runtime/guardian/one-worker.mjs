@@ -43,7 +43,7 @@ export class OneWorker {
       if (duplicates.verdict !== "pass" || this.halted === "no") return;
       this.halted = "no";
       const trading = this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
-      this.tell("warning", `One worker runs again. ${trading}: check first what was done twice.`, { owner });
+      this.tell("warning", `One worker runs again. ${trading}: check for duplicate orders and data first.`, { owner });
     } finally {
       this.busy = false;
     }
@@ -51,7 +51,7 @@ export class OneWorker {
 
   /** @param {string} evidence @param {string} owner */
   async haltAndAlert(evidence, owner) {
-    const which = owner === "legacy" ? "the owner is legacy: stop the other worker of its host" : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
+    const which = owner === "legacy" ? "the owner is legacy: stop the second worker on the legacy host" : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
     try {
       const holder = await this.readSwitch();
       const secure = holder === "guardian" || holder === "operator";
@@ -61,11 +61,11 @@ export class OneWorker {
       this.hold = "held";
       if (this.halted === "yes") return;
       this.halted = "yes";
-      this.tell("critical", `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Now ${which}; gvfx lease status names it. The switch is kept on until the alert "One worker runs again".`, { owner, halted: agents.join(" ") });
+      this.tell("critical", `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker runs again".`, { owner, halted: agents.join(" ") });
     } catch (error) {
       if (this.halted !== "no") return;
       this.halted = "failed";
-      this.tell("critical", `TWO WORKERS run (${evidence}), and trading could not be halted (${describe(error)}), which is tried again. At once ${which}; gvfx lease status names it.`, { owner, halted: "" });
+      this.tell("critical", `TWO WORKERS run (${evidence}), and trading could not be halted (${describe(error)}); retrying. Act now: ${which}; gvfx lease status shows it.`, { owner, halted: "" });
     }
   }
 
@@ -100,7 +100,7 @@ export class OneWorker {
     if (ids.length === 0) throw new Error("GET /agents lists no agent");
     for (const id of ids) {
       const now = await this.ask("POST", `/agents/${encodeURIComponent(id)}/kill-switch`, { enabled: true, reason: REASON });
-      if (now.enabled !== true) throw new Error(`the kill switch of ${id} was thrown, and is off`);
+      if (now.enabled !== true) throw new Error(`the kill switch of ${id} is still off after it was set`);
     }
     this.hold = "held";
     return ids;

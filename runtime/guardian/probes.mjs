@@ -23,7 +23,7 @@ function checkPostgres({ hostname, port }, timeoutMs) {
       else resolve();
       socket.destroy();
     };
-    const timer = setTimeout(() => finish(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(() => finish(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
     socket.on("data", () => finish(undefined));
     socket.on("error", finish);
     socket.on("close", () => finish(new Error("the connection was closed")));

@@ -57,10 +57,10 @@ export class Spread {
       this.together.delete(id);
       await this.nomad.stop(copy.ID);
       this.moves.set(id, (this.moves.get(id) ?? 0) + 1);
-      this.log("info", `${id}: all copies ran on ${copy.NodeName}, so its loss would have taken the service away; ${copy.ID.slice(0, 8)} is stopped there, and placed anew`);
+      this.log("info", `${id}: all replicas ran on ${copy.NodeName}, a single point of failure; stopped allocation ${copy.ID.slice(0, 8)} so that Nomad reschedules it`);
       if (attempts.length + 1 === MAX_MOVES) this.log("warning", `${id}: rebalancing pauses after ${MAX_MOVES} moves, so its replicas may stay on one node. Fix: free CPU or memory on the other node`);
     } catch (error) {
-      this.log("warning", `${id}: whether its copies are spread cannot be seen or mended: ${describe(error)}`);
+      this.log("warning", `${id}: its replicas cannot be checked or rebalanced: ${describe(error)}`);
     }
   }
 

@@ -76,7 +76,7 @@ export class SystemJobs {
     if (reason === before) return;
     if (reason === undefined) this.unread.delete(id);
     else this.unread.set(id, reason);
-    this.log(reason === undefined ? "info" : "warning", reason === undefined ? `${id} can be looked at again` : `${id} cannot be looked at, so a failed allocation of it would stay dead: ${reason}`);
+    this.log(reason === undefined ? "info" : "warning", reason === undefined ? `${id} can be checked again` : `${id} cannot be checked, so a failed allocation would not be replaced: ${reason}`);
   }
 
   /**
@@ -112,7 +112,7 @@ export class SystemJobs {
         if (now - place.goodSince < this.settings.longestPauseMs) continue;
         places.delete(key);
         if (place.saidAt === undefined) continue;
-        const summary = `${id} runs again on ${allocation.NodeName}, for ${Math.round((now - place.goodSince) / 60_000)} min now`;
+        const summary = `${id} has been running again on ${allocation.NodeName} for ${Math.round((now - place.goodSince) / 60_000)} min`;
         this.log("info", summary);
         this.alert("info", summary, { job: id, node: allocation.NodeName, allocation: allocation.ID });
       }
@@ -149,8 +149,8 @@ export class SystemJobs {
     if (!refused) this.evaluations.set(id, (this.evaluations.get(id) ?? 0) + 1);
     for (const { lost, place } of due) {
       place.refused = refused;
-      const what = `${id} does not run on ${lost.name}: ${whyNot(lost)}, and Nomad does not place a system job again by itself`;
-      this.log(refused ? "error" : "warning", `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, try ${place.tries}; the next in ${Math.round((place.dueAt - now) / 1000)} s at the earliest`);
+      const what = `${id} is not running on ${lost.name}: ${whyNot(lost)}, and Nomad does not reschedule system jobs`;
+      this.log(refused ? "error" : "warning", `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, attempt ${place.tries}; the next in ${Math.round((place.dueAt - now) / 1000)} s at the earliest`);
     }
   }
 
@@ -160,8 +160,8 @@ export class SystemJobs {
     if (place.saidAt !== undefined && now - place.saidAt < REMIND_MS) return;
     place.saidAt = now;
     const { namespace } = this.settings;
-    const tried = place.refused ? `could not be evaluated in ${place.tries} tries (${place.refused}). By hand: nomad job eval -namespace ${namespace} -force-reschedule ${id}` : `was evaluated, and that did not help in ${place.tries} tries. See: nomad ${lost.allocation ? `alloc status -namespace ${namespace} ${lost.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
-    const summary = `${id} does not run on ${lost.name}: ${whyNot(lost)}; the job ${tried}`;
+    const tried = place.refused ? `could not be evaluated in ${place.tries} attempts (${place.refused}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}` : `was evaluated ${place.tries} times without success. See: nomad ${lost.allocation ? `alloc status -namespace ${namespace} ${lost.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
+    const summary = `${id} is not running on ${lost.name}: ${whyNot(lost)}; the job ${tried}`;
     this.log("error", summary);
     this.alert("critical", summary, { job: id, node: lost.name, allocation: lost.allocation?.ID ?? "none", tries: place.tries });
   }
@@ -184,5 +184,5 @@ function excludes(job, node) {
 
 /** @param {Missing} lost */
 function whyNot({ allocation }) {
-  return allocation ? `its allocation ${allocation.ID.slice(0, 8)} ${allocation.ClientStatus === "failed" ? "failed" : "ended"} (${reasonOf(allocation)})` : "it has no allocation there";
+  return allocation ? `its allocation ${allocation.ID.slice(0, 8)} ${allocation.ClientStatus === "failed" ? "failed" : "terminated"} (${reasonOf(allocation)})` : "it has no allocation there";
 }
