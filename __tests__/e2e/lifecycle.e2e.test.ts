@@ -160,7 +160,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await gvfx("cutover run", {
       accept: [1, 3],
       onLine: (line) => {
-        if (stopping || !line.match(/^\d+\/\d+ nothing calls for a roll-back/)) return;
+        if (stopping || !line.match(/^\d+\/\d+ no rollback trigger fails for /)) return;
         workerStoppedAt = new Date();
         stopping = setJobStopped(JOBS.worker, true).then(() => "stopped", String);
       },
