@@ -16,8 +16,8 @@ import { pollUntil } from "../command/poll";
 import { Engine, EngineError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 
-/** How often the registry and a node's own engine are polled until they answer: for a minute, three times what making all machines takes. */
-const ENGINE_TRIES = 120;
+/** How often the registry and a node's own engine are polled until they respond: four minutes, because the machines are created meanwhile, which takes over a minute on a slow host. */
+const ENGINE_TRIES = 480;
 /** A connection that was opened while the tailnet assigned its addresses is never answered. */
 const TRANSPORT = { responseTimeout: Duration.seconds(2) };
 const TRY_INTERVAL_MS = 500;
