@@ -1,4 +1,4 @@
-/** For each rule of jobs the defects that it must find: a job of the platform with some values replaced. docs/reference/guardrails.md lists them. */
+/** For each rule of jobs the defects that it must find: a job of the platform with some values replaced. docs/reference/guardrails.md counts them. */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import type { leaseSettings } from "../../constructs/jobs/worker-lease";
 import type { ReadJob } from "../../constructs/guardrails/rule";

@@ -110,5 +110,5 @@ test("nothing but a name and one group with one task: every part that is missing
 
 test("a message says what, why and how to fix", () => {
   const [message] = jobViolations(planted("worker", { "TaskGroups.0.Count": 2 }));
-  expect(message).toMatch(/^\[single-worker\] gvfx-worker: group worker: .*2: .+; .+/);
+  expect(message).toMatch(/^\[single-worker\] gvfx-worker: group worker: .*2: .+\. Fix: .+/);
 });

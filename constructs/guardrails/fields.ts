@@ -142,16 +142,16 @@ export class Misshapen extends Error {}
 function unknown(shape: Shape, value: unknown, where: string): string[] {
   const wrong = (expected: string): Misshapen =>
     new Misshapen(
-      `${where} is ${JSON.stringify(value)?.slice(0, 40)}, not ${expected}: no rule could look into it; make jobs with NomadJob`,
+      `${where} is ${JSON.stringify(value)?.slice(0, 40)}, not ${expected}: the guardrails cannot check it. Fix: create the job with NomadJob`,
     );
   if (typeof shape === "string") {
-    if (typeof value !== (shape === "text" ? "string" : shape)) throw wrong(`a ${shape}`);
+    if (typeof value !== (shape === "text" ? "string" : shape)) throw wrong(`a ${shape === "text" ? "string" : shape}`);
     return [];
   }
   if ("oneOf" in shape)
     return typeof value === "string" && shape.oneOf.includes(value)
       ? []
-      : [`${where} is ${JSON.stringify(value)}: the rules are made for ${shape.oneOf.join(", ")}; use that`];
+      : [`${where} is ${JSON.stringify(value)}: the guardrails cannot check it. Fix: use ${shape.oneOf.join(" or ")}`];
   if ("listOf" in shape) {
     if (!Array.isArray(value)) throw wrong("a list");
     return value.flatMap((item: unknown, index) => unknown(shape.listOf, item, `${where}[${index}]`));
@@ -162,16 +162,16 @@ function unknown(shape: Shape, value: unknown, where: string): string[] {
     if ("mapOf" in shape) return unknown(shape.mapOf, below, path);
     if (Object.hasOwn(shape.fields, key)) return unknown(shape.fields[key], below, path);
     return [
-      `${path} is a field that no job of the platform has: ` +
-        `Nomad either drops it without a word, or it opens a way round these rules; ` +
-        `remove it, or let it in by constructs/guardrails/fields.ts together with a rule for it`,
+      `${path} is not an allowed field: ` +
+        `Nomad may silently ignore it, or it may bypass the guardrails. ` +
+        `Fix: remove it, or allow it in constructs/guardrails/fields.ts and add a rule for it`,
     ];
   });
 }
 
 export const knownFields: JobRule = {
   id: "known-fields",
-  rule: "A job has only the fields that the platform's own jobs have, its tasks run in Docker, and each value is of its kind",
+  rule: "A job uses only allowed fields, with values of the right type, and its tasks run in Docker",
   defects: [
     "a field of the job that Nomad does not know",
     "a field in another case, which Nomad takes",
@@ -196,9 +196,9 @@ export const knownFields: JobRule = {
     ...unknown(JOB_FIELDS, job, ""),
     ...(job.TaskGroups?.length
       ? []
-      : ["TaskGroups is empty: there is nothing to run or to check; make jobs with NomadJob"]),
+      : ["TaskGroups is empty: there is nothing to run or check. Fix: create the job with NomadJob"]),
     ...groups(job, (group) => [
-      !group.Tasks?.length && "has no task: there is nothing to run or to check; make jobs with NomadJob",
+      !group.Tasks?.length && "has no task: there is nothing to run or check. Fix: create the job with NomadJob",
     ]),
   ],
 };

@@ -85,14 +85,14 @@ export class Guardrails implements IAspect {
     const job = parseJob(block.jobspec);
     if (!job)
       return [
-        `[readable-jobs] ${where}: jobspec is not JSON of a job: no guardrail could look into it; make jobs with NomadJob`,
+        `[readable-jobs] ${where}: jobspec is not a JSON job: the guardrails cannot check it. Fix: create the job with NomadJob`,
       ];
     return [
       ...jobViolations(job),
       ...waitsForHealth(job, block),
       ...this.unprotected("nomad_job", where, block, job.ID),
       ...(block.lifecycle?.create_before_destroy
-        ? [`[protected] ${job.ID}: has create_before_destroy: both copies would run; remove it`]
+        ? [`[protected] ${job.ID}: has create_before_destroy: the old and new job would both run. Fix: remove it`]
         : []),
     ];
   }
@@ -101,8 +101,8 @@ export class Guardrails implements IAspect {
     const row = this.props.protect ? protectedResource(type, where, job) : undefined;
     if (!row || row.madeAnew || !block || block.lifecycle?.prevent_destroy === true) return [];
     return [
-      `[protected] ${job ?? `${where} (${type})`}: has no prevent_destroy although the environment says protect: ` +
-        `a rename or a replacement would destroy it, and ${row.loss}; set lifecycle.preventDestroy`,
+      `[protected] ${job ?? `${where} (${type})`}: has no prevent_destroy although the environment sets protect: ` +
+        `a rename or a replacement would destroy it, and ${row.loss}. Fix: set lifecycle.preventDestroy`,
     ];
   }
 }
@@ -142,13 +142,13 @@ function waitsForHealth(job: ReadJob, block: Block): string[] {
     block.detach === false
       ? []
       : [
-          "detach is not false: the apply would end before the deployment is healthy, and hide an auto-revert; make jobs with NomadJob",
+          "detach is not false: the apply would finish before the deployment is healthy, and hide an auto-revert. Fix: create the job with NomadJob",
         ];
   for (const action of ["create", "update"]) {
     const timeout = block.timeouts?.[action];
     if (!timeout || Duration.parse(timeout).nanoseconds <= longest)
       messages.push(
-        `the ${action} timeout (${timeout ?? "5m by default"}) does not exceed the job's progress and healthy deadlines: the apply would give up first; make jobs with NomadJob`,
+        `the ${action} timeout (${timeout ?? "5m by default"}) does not exceed the job's progress and healthy deadlines: the apply would time out first. Fix: create the job with NomadJob`,
       );
   }
   return messages.map((message) => `[waits-for-health] ${job.ID}: ${message}`);
@@ -160,8 +160,8 @@ function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
   const messages = catalogErrors(catalog);
   if (!overridden && items.BINGX_MARKET_DATA_PAIRS !== [...catalog.gold, ...catalog.crypto].join(","))
     messages.push(
-      "BINGX_MARKET_DATA_PAIRS is not the union of gold and crypto in their order: a shown pair would not be ingested; " +
-        "make the variable from one catalog, or set markets.bingxOverride",
+      "BINGX_MARKET_DATA_PAIRS is not the union of gold and crypto in their order: a displayed pair would not be ingested. " +
+        "Fix: build the variable from one catalog, or set markets.bingxOverride",
     );
   return messages.map((message) => `[one-catalog] ${MARKET_VARIABLE}: ${message}`);
 }
@@ -170,7 +170,7 @@ function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
 export function secretsInSynthesized(stackId: string, text: string): string[] {
   return detectSecrets(text).map(
     (what) =>
-      `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would be committed to plans and logs; read it from the secret store at run time`,
+      `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would leak into plans and logs. Fix: read it from the secret store at run time`,
   );
 }
 
@@ -182,7 +182,7 @@ export const RESOURCE_RULES: readonly {
 }[] = [
   {
     id: "readable-jobs",
-    rule: "Every nomad_job is JSON that the guardrails can read, no matter which construct made it",
+    rule: "Every nomad_job is JSON that the guardrails can read",
     defects: ["a jobspec in HCL, into which no rule can look", "a resource of no class of its own"],
   },
   {
@@ -198,8 +198,8 @@ export const RESOURCE_RULES: readonly {
   {
     id: "protected",
     rule:
-      "prevent_destroy on what holds data, keys or logins and on what must stay single, " +
-      "where the environment says `protect` (constructs/guardrails/protected.ts); a job never has create_before_destroy",
+      "With `protect`, the worker and resources that hold data, keys or auth methods have prevent_destroy " +
+      "(constructs/guardrails/protected.ts). No job has create_before_destroy",
     defects: [
       "Postgres without prevent_destroy",
       "MinIO without prevent_destroy",
@@ -224,7 +224,7 @@ export const RESOURCE_RULES: readonly {
   },
   {
     id: "no-secret-in-state",
-    rule: "No resource or data source reads or writes a secret of Vault or Nomad Variables",
+    rule: "No resource or data source reads or writes a secret in Vault or Nomad Variables",
     defects: ["a secret variable as a resource", "a secret variable as a data source", "a Vault secret as a resource"],
   },
   {

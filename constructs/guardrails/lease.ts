@@ -14,7 +14,7 @@ import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, leasedCommand } from "../jobs/
 import { programText } from "../jobs/program";
 import { tasks, type JobRule, type ReadJob, type ReadTask } from "./rule";
 
-const FIX = "make it with workerJob (constructs/jobs/worker.ts)";
+const FIX = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
 
 /** Settings as they were read: any field may be missing. */
 interface ReadSettings {
@@ -50,9 +50,9 @@ function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
     Config.command === command && Config.entrypoint === undefined && args.every((arg, index) => given[index] === arg);
   return [
     !leased &&
-      `is not started as \`${command} ${args.slice(0, 3).join(" ")} …\`: without the lease program a second worker could run while this one does; ${FIX}`,
+      `is not started as \`${command} ${args.slice(0, 3).join(" ")} …\`: without the lease program a second worker could run at the same time. ${FIX}`,
     Config.init !== true &&
-      `has no init: what the worker leaves behind would be left to the lease program as PID 1, which does not reap it; ${FIX}`,
+      `has no init: the lease program would be PID 1, and does not reap orphaned processes. ${FIX}`,
   ];
 }
 
@@ -65,7 +65,7 @@ function timingViolations(timing: NonNullable<ReadSettings["timing"]>, task: Rea
   const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) => ms(timing[name]));
   if (!ttl || !lockDelay || !requestTimeout || !terminateAfter || !killAfter || !stopGrace)
     return [
-      `has lease settings without all of ${names.join(", ")} in milliseconds: none of the inequalities could be checked; ${FIX}`,
+      `has lease settings without all of ${names.join(", ")} in milliseconds: the timing constraints cannot be checked. ${FIX}`,
     ];
   const dead = killAfter.plus(KILL_AND_VERIFY);
   const needed = longestStop({ stopGrace, requestTimeout }).plus(LEAST_MARGIN);
@@ -73,43 +73,43 @@ function timingViolations(timing: NonNullable<ReadSettings["timing"]>, task: Rea
   return [
     dead.isLongerThan(ttl) &&
       `kills ${killAfter} after the last renewal, with a TTL of ${ttl}: ` +
-        `Consul may end the session before everything is dead; kill at least ${KILL_AND_VERIFY} before the TTL is over`,
+        `the session could expire while the worker still runs. Fix: kill at least ${KILL_AND_VERIFY} before the TTL expires`,
     dead.plus(LEAST_MARGIN).isLongerThan(lockDelay) &&
       `kills ${killAfter} after the last renewal, with a lock-delay of ${lockDelay}: ` +
-        `after a session that was ended early the next worker would start before this one is dead; ` +
-        `make it at least ${dead.plus(LEAST_MARGIN)}`,
+        `if the session is invalidated early, the next worker could start while this one runs. ` +
+        `Fix: use a lock-delay of at least ${dead.plus(LEAST_MARGIN)}`,
     lockDelay.isLongerThan(LONGEST_LOCK_DELAY) &&
-      `has a lock-delay of ${lockDelay}: Consul cuts it down to ${LONGEST_LOCK_DELAY}; use less`,
+      `has a lock-delay of ${lockDelay}: Consul caps it at ${LONGEST_LOCK_DELAY}. Fix: lower it`,
     LEAST_SESSION_TTL.isLongerThan(ttl) &&
-      `has a session TTL of ${ttl}: Consul refuses less than ${LEAST_SESSION_TTL}, and no worker would run; use more`,
+      `has a session TTL of ${ttl}: Consul refuses less than ${LEAST_SESSION_TTL}, and no worker would run. Fix: raise it`,
     !killAfter.isLongerThan(terminateAfter) &&
-      `is asked to end ${terminateAfter} after the last renewal, and killed after ${killAfter}: ask before`,
+      `gets SIGTERM ${terminateAfter} after the last renewal, and SIGKILL after ${killAfter}: it cannot stop gracefully. Fix: send SIGTERM earlier`,
     given < needed.nanoseconds &&
       `has a kill timeout of ${Duration.ms(Math.floor(given / 1e6))}: ` +
-        `Docker would kill the lease program before it has given the lease back, and the next worker wait for Consul; ` +
-        `use at least ${needed}`,
+        `Docker would kill the lease program before it releases the lease, which delays the next worker. ` +
+        `Fix: use at least ${needed}`,
     given > MAX_KILL_TIMEOUT.nanoseconds &&
-      `has a kill timeout above ${MAX_KILL_TIMEOUT}: clients cut it down to that without a word; use less`,
+      `has a kill timeout above ${MAX_KILL_TIMEOUT}: Nomad clients silently cap it. Fix: lower it`,
   ];
 }
 
 function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
   const settings = settingsOf(task);
-  if (!settings) return [`has no lease settings that could be read, once and at ${LEASE_SETTINGS_PATH}; ${FIX}`];
+  if (!settings) return [`needs exactly one readable lease settings file, at ${LEASE_SETTINGS_PATH}. ${FIX}`];
   const { workerOwner, workerLease } = kvPaths(job.Namespace ?? "");
   return [
     settings.owner !== "nomad" &&
-      `would run while the owner is ${JSON.stringify(settings.owner)}: legacy's worker has its own lease program; set owner to "nomad"`,
+      `would run while the owner is ${JSON.stringify(settings.owner)}: legacy's worker has its own lease program. Fix: set owner to "nomad"`,
     (settings.keys?.owner !== workerOwner || settings.keys.lease !== workerLease) &&
-      `takes a lease on ${JSON.stringify(settings.keys?.lease)} under owner key ${JSON.stringify(settings.keys?.owner)}: other workers of namespace ${job.Namespace} use ${workerLease} and ${workerOwner}, and would run beside it; use these`,
+      `takes a lease on ${JSON.stringify(settings.keys?.lease)} under owner key ${JSON.stringify(settings.keys?.owner)}: other workers of namespace ${job.Namespace} use ${workerLease} and ${workerOwner}, and would run alongside it. Fix: use those keys`,
     settings.containment !== "container" &&
-      `contains its worker as ${JSON.stringify(settings.containment)}: in a container every process but init and the lease program is to be killed; set containment to "container"`,
+      `has containment ${JSON.stringify(settings.containment)}: in a container every process except init and the lease program must be killed. Fix: set containment to "container"`,
     settings.fence !== "kernel-timer" &&
       `has fence ${JSON.stringify(settings.fence)}: ` +
-        `a node that stood still past the lease would wake a worker that trades until the lease program is awake, too; ` +
-        `set fence to "kernel-timer"`,
+        `on a node paused past the lease's expiry, the worker could resume trading before the lease program stops it. ` +
+        `Fix: set fence to "kernel-timer"`,
     task.Env?.METRICS_PORT === String(settings.port) &&
-      `gives the worker the port of the lease program (${JSON.stringify(settings.port)}): one of them could not listen; use two`,
+      `gives the worker the lease program's port (${JSON.stringify(settings.port)}): one of them could not listen. Fix: use separate ports`,
     ...timingViolations(settings.timing ?? {}, task),
   ];
 }
@@ -117,9 +117,9 @@ function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
 export const leasedWorker: JobRule = {
   id: "leased-worker",
   rule:
-    "The worker runs under the lease program, which is the one of this repository, started directly, below an init, " +
-    "with SIGTERM, with the keys of its namespace, with the token of its role, " +
-    "and with times that keep the safety of docs/design/worker.md",
+    "The worker runs under this repository's lease program, started directly under an init process and stopped " +
+    "with SIGTERM. It uses its namespace's keys, its role's token, " +
+    "and timings that satisfy docs/design/worker.md",
   defects: [
     "the worker's program without the lease",
     "the lease program below a shell",
@@ -155,10 +155,10 @@ export const leasedWorker: JobRule = {
     return tasks(job, (task) => [
       ...commandViolations(task),
       textAt(task, LEASE_PROGRAM_PATH) !== programText("worker-lease.mjs") &&
-        `does not deliver this repository's lease program, once and to ${LEASE_PROGRAM_PATH}: what the model and the drill have proved is not what would run; ${FIX}`,
+        `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX}`,
       task.KillSignal !== "SIGTERM" &&
-        `is stopped by ${task.KillSignal}: the lease program gives the lease back at SIGTERM; use that`,
-      task.Consul === undefined && `has no identity in Consul: without a token no lease can be taken; ${FIX}`,
+        `is stopped by ${task.KillSignal}: the lease program releases the lease on SIGTERM. Fix: use SIGTERM`,
+      task.Consul === undefined && `has no Consul identity: it cannot acquire the lease without a token. ${FIX}`,
       ...settingsViolations(job, task),
     ]);
   },

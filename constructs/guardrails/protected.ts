@@ -15,38 +15,38 @@ export interface ProtectedResource {
 }
 
 const PROTECTED_JOBS = {
-  [JOBS.postgres]: "the database would be gone while it is replaced",
-  [JOBS.objectstore]: "every file of Convex would be gone while it is replaced",
-  [JOBS.convex]: "the app would have no backend while it is replaced",
-  [JOBS.worker]: "destroy and create are not chained, so two workers would trade",
+  [JOBS.postgres]: "the database would be down during the replacement",
+  [JOBS.objectstore]: "Convex's files would be unavailable during the replacement",
+  [JOBS.convex]: "the app would have no backend during the replacement",
+  [JOBS.worker]: "create does not wait for destroy, so two workers would trade",
 };
 
 /** A test finds each row in production's stacks, so a renamed construct cannot drop out of the table. */
 export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   ...Object.entries(PROTECTED_JOBS).map(([job, loss]) => ({ type: "nomad_job", job, loss })),
-  { type: "nomad_namespace", loss: "every job and variable in it would go with it" },
-  { type: "vault_mount", loss: "every secret in it would go with it" },
-  { type: "vault_jwt_auth_backend", loss: "the Vault tokens of every running task would go with it" },
-  { type: "consul_acl_auth_method", loss: "the Consul tokens of every running allocation would go with it" },
+  { type: "nomad_namespace", loss: "every job and variable in it would be deleted" },
+  { type: "vault_mount", loss: "every secret in it would be deleted" },
+  { type: "vault_jwt_auth_backend", loss: "the Vault tokens of every running task would be revoked" },
+  { type: "consul_acl_auth_method", loss: "the Consul tokens of every running allocation would be revoked" },
   // Only the authority's key: those of the nodes and the witness can be replaced without harm.
   {
     type: "tls_private_key",
     path: /\/ca-key(-\d+)?$/,
-    loss: "every node would have to be given a new authority at once",
+    loss: "every node would need a new CA at once",
   },
-  { type: "tls_self_signed_cert", loss: "every node would have to be given a new authority at once" },
+  { type: "tls_self_signed_cert", loss: "every node would need a new CA at once" },
   {
     type: "random_bytes",
-    loss: "the servers' gossip key, or the way back in when every other token is lost, would go with it",
+    loss: "the gossip key or the management token would be lost",
   },
   {
     type: "vultr_instance",
-    loss: "the third voter would be gone until its successor has joined",
+    loss: "the cluster would lack its third voter until the replacement joins",
     // A machine that never joined the tailnet is of no use, and its successor gets all its data.
     madeAnew: true,
   },
-  { type: "vultr_reserved_ip", loss: "the address by which the exchange knows the API key would be released" },
-  { type: "consul_keys", loss: "the switches that say who trades and where users land would go with it" },
+  { type: "vultr_reserved_ip", loss: "the address on the exchange's API key allowlist would be released" },
+  { type: "consul_keys", loss: "the worker-owner and traffic switches would be deleted" },
 ];
 
 /**

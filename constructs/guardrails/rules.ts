@@ -28,7 +28,7 @@ export const JOB_RULES: readonly JobRule[] = [
         !group.Constraints?.some(
           (c) => c.LTarget === "${node.class}" && c.Operand === "!=" && c.RTarget === NODE_CLASS.witness,
         ) &&
-          "has no constraint ${node.class} != witness, so it could be placed on the quorum's third voter; add notOnWitness() to its constraints",
+          "has no constraint ${node.class} != witness, so it could be placed on the witness. Fix: add notOnWitness() to its constraints",
       ]),
   },
   singleWorker,
@@ -53,40 +53,40 @@ export const JOB_RULES: readonly JobRule[] = [
           .map(
             (p) =>
               p.HostNetwork !== HOST_NETWORK &&
-              `port ${p.Label} is published on ${p.HostNetwork ? `host network "${p.HostNetwork}"` : "the node's default network"}: it could be a public address; use host network "${HOST_NETWORK}"`,
+              `port ${p.Label} is published on ${p.HostNetwork ? `host network "${p.HostNetwork}"` : "the node's default network"}: it could be a public address. Fix: use host network "${HOST_NETWORK}"`,
           ),
       ),
       ...groups(job, (group) =>
         (group.Networks ?? []).map(
           (network) =>
             Object.hasOwn(network, "Mode") &&
-            "sets a network mode: its tasks could listen on every address of the node; remove it",
+            "sets a network mode: its tasks could listen on every address of the node. Fix: remove it",
         ),
       ),
       ...tasks(job, ({ Config = {} }) => [
         Config.network_mode !== undefined &&
           // Docker publishes ports of this network as Nomad says, like those of its default network.
           Config.network_mode !== EGRESS_NETWORK &&
-          `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network; remove it`,
-        Config.port_map !== undefined && "uses port_map, which publishes on every address; use ports",
-        Config.privileged !== undefined && "is privileged: it could open any port; remove it",
+          `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network. Fix: remove it`,
+        Config.port_map !== undefined && "uses port_map, which publishes on every address. Fix: use ports",
+        Config.privileged !== undefined && "is privileged: it could open any port. Fix: remove it",
       ]),
     ],
   },
   secretsFromVault,
   {
     id: "pinned-images",
-    rule: "Images are pinned by digest; one that is not yet names a digest that no image has, and its deploy is refused",
+    rule: "Images are pinned by digest. An unpinned image gets a placeholder digest and cannot be deployed",
     defects: ["a mutable tag", "a tag beside a digest", "a tag of an image that is pulled ahead", "no tag at all"],
     check: (job) =>
       tasks(job, (task) => [
         !/^[^@:]+(:\d+\/[^@:]+)?@sha256:[0-9a-f]{64}$/.test(task.Config?.image ?? "") &&
-          `image ${task.Config?.image ?? "(none)"} is not pinned by digest: a tag can be moved to another image; pin it in images.lock.json`,
+          `image ${task.Config?.image ?? "(none)"} is not pinned by digest: a tag can be moved to another image. Fix: pin it in images.lock.json`,
       ]),
   },
   {
     id: "checked-services",
-    rule: "Every service has a health check, restart, reschedule and update policy, and a reason for its timings; a periodic job has a restart policy and a reason",
+    rule: "A service has a health check, a rationale for its timings, and restart, reschedule and update policies. A batch job has a rationale and a restart policy",
     defects: [
       "a service without health check",
       "a check that outlasts its interval",
@@ -103,32 +103,32 @@ export const JOB_RULES: readonly JobRule[] = [
       "a batch job on every node without restart policy",
     ],
     check: (job) => [
-      ...(job.Meta?.rationale?.trim() ? [] : ["states no reason for its timings; write them into rationale"]),
+      ...(job.Meta?.rationale?.trim() ? [] : ["has no rationale for its timings. Fix: set rationale"]),
       ...groups(job, (group) => [
         ...(group.Services ?? []).map(
           (service) =>
             !service.Checks?.length &&
-            `service ${service.Name} has no health check: it would be used while it is broken; add a Probe`,
+            `service ${service.Name} has no health check: it would receive traffic while unhealthy. Fix: add a Probe`,
         ),
         ...(group.Services ?? []).flatMap((service) =>
           (service.Checks ?? []).map(
             ({ Timeout, Interval }) =>
               !(Timeout && Interval && Timeout < Interval) &&
-              `service ${service.Name}: a check's timeout is not shorter than its interval, so checks pile up; shorten it`,
+              `service ${service.Name}: a check's timeout is not shorter than its interval, so checks pile up. Fix: shorten it`,
           ),
         ),
         incompleteRestart(group) &&
-          "has no complete restart policy: Nomad's default gives up after a few attempts; state it",
+          "has no complete restart policy: Nomad's default gives up after a few attempts. Fix: set every field",
         // Nothing calls the backup stream. The guardian checks the age of its newest recovery point.
         !isBatch(job) &&
           job.ID !== JOBS.backupStream &&
           !group.Services?.length &&
-          "registers no service, so nothing checks it; add one with a Probe",
-        !isBatch(job) && Object.keys(group.Update ?? {}).length === 0 && "has no update policy; state one",
+          "registers no service, so nothing checks it. Fix: add one with a Probe",
+        !isBatch(job) && Object.keys(group.Update ?? {}).length === 0 && "has no update policy. Fix: add one",
         !isBatch(job) &&
           job.Type !== "system" &&
           !group.ReschedulePolicy?.Unlimited &&
-          "is not rescheduled without limit: an outage of an hour would leave it down after it; state an unlimited policy",
+          "has no unlimited reschedule policy: it would stay down after a long outage. Fix: set one",
       ]),
     ],
   },
@@ -140,11 +140,11 @@ export const JOB_RULES: readonly JobRule[] = [
       tasks(job, (task) => [
         task.Vault !== undefined &&
           task.Vault.ChangeMode !== "noop" &&
-          `vault change_mode is ${task.Vault.ChangeMode}: a renewed token would restart it at a moment nobody chose; use noop`,
+          `vault change_mode is ${task.Vault.ChangeMode}: a renewed token would restart it unexpectedly. Fix: use noop`,
         ...(task.Templates ?? []).map(
           (t) =>
             t.ChangeMode !== "noop" &&
-            `template ${t.DestPath} has change_mode ${t.ChangeMode}: rotation is a deliberate, ordered act; use noop`,
+            `template ${t.DestPath} has change_mode ${t.ChangeMode}: a changed value would bypass the ordered restart of a rotation. Fix: use noop`,
         ),
       ]),
   },

@@ -22,8 +22,8 @@ const SECRET_FOLDERS = /^\/?secret(s|-history)\//;
 export function secretStoreViolations(type: string, where: string, block: () => StoreBlock | undefined): string[] {
   if (VAULT_VALUE_TYPES.has(type) || (type === "nomad_variable" && SECRET_FOLDERS.test(String(block()?.path))))
     return [
-      `[no-secret-in-state] ${where} (${type}): reads or writes a secret, so its value would be in Terraform's state and plans; ` +
-        "write it with gvfx secrets put, and read it by a template",
+      `[no-secret-in-state] ${where} (${type}): reads or writes a secret, so its value would be in Terraform's state and plans. ` +
+        "Fix: write it with gvfx secrets put, and read it in a template",
     ];
   return type === "nomad_acl_policy" ? policyViolations(block() ?? {}) : [];
 }
@@ -38,8 +38,8 @@ function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload 
       .filter((capability) => capability !== "deny" && !allowed.includes(capability));
     if (excess.length === 0 || !reachesSecrets(pattern)) return [];
     return [
-      `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which reaches secrets: ` +
-        "a job may only read its own, and the reader token none; name exact paths",
+      `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which covers secrets: ` +
+        "a job may only read its own, and the reader token none. Fix: name exact paths",
     ];
   });
 }

@@ -55,7 +55,7 @@ function metaOf(part: object): unknown {
 const shown = (what: string, keys: readonly string[]): string[] =>
   [...new Set(keys)].map(
     (key) =>
-      `has the secret ${key} in its ${what}: anybody who may read the job reads it; read it from the secret store by a template`,
+      `has the secret ${key} in its ${what}: anyone who can read the job can see it. Fix: read it from the secret store in a template`,
   );
 
 /** The only task that calls Vault itself: it takes Vault's snapshot, where the environment permits that. */
@@ -85,23 +85,23 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
       task.Vault.Env !== false &&
       !callsVault &&
       "gets its Vault token as VAULT_TOKEN (Vault.Env is not false, and true by default): " +
-        "every process of the task could read with it what only its templates should; set Env to false",
+        "any process in the task could read its secrets with it. Fix: set Env to false",
     task.Vault !== undefined &&
       task.Vault.DisableFile !== true &&
-      "gets its Vault token as a file (Vault.DisableFile is not true): every process of the task could read with it what only its templates should; set DisableFile to true",
+      "gets its Vault token as a file (Vault.DisableFile is not true): any process in the task could read its secrets with it. Fix: set DisableFile to true",
     (task.Identity?.Env === true || task.Identity?.File === true) &&
       jobsWithSecrets().some((reader) => reader === job) &&
       !CALLS_NOMAD.has(`${job}/${task.Name}`) &&
-      "gets its Nomad token (Identity.Env or Identity.File): every process of the task could read all of its job's secret variables with it; remove callsNomad",
+      "gets its Nomad token (Identity.Env or Identity.File): any process in the task could read all of its job's secret variables with it. Fix: remove callsNomad",
   ];
 }
 
 export const secretsFromVault: JobRule = {
   id: "secrets-from-vault",
   rule:
-    "Secrets, the app's and the platform's, are rendered inside `with secret` (Vault) or `with nomadVar \"secrets/…\"`, " +
-    "and stand nowhere else in a job; no task but the one that takes Vault's snapshot gets the Vault token itself; " +
-    "of the jobs with secrets, only the guardian and the backup get their Nomad token; " +
+    'Secrets appear only inside `with secret` (Vault) or `with nomadVar "secrets/…"`. ' +
+    "Only the Vault snapshot task gets a Vault token. " +
+    "Among jobs with secrets, only the guardian and the backup jobs get their Nomad token. " +
     "`NEXT_PUBLIC_API_TOKEN` is forbidden",
   defects: [
     "a secret as plain environment",
@@ -145,9 +145,9 @@ export const secretsFromVault: JobRule = {
     return [
       ...Object.keys(FORBIDDEN_KEYS)
         .filter((key) => named.has(key))
-        .map((key) => `names ${key}, which is forbidden: ${FORBIDDEN_KEYS[key]}; remove it`),
+        .map((key) => `names ${key}, which is forbidden: ${FORBIDDEN_KEYS[key]}. Fix: remove it`),
       ...detectSecrets(text).map(
-        (what) => `contains what looks like ${what}; put it into the secret store and read it by a template`,
+        (what) => `contains what looks like ${what}. Fix: move it to the secret store and read it in a template`,
       ),
       ...shown("meta", inMap(job.Meta)),
       ...groups(job, (group) => [

@@ -17,14 +17,14 @@ const REPEATS = ["Periodic", "ParameterizedJob", "Multiregion"];
 /** Measured with LostAfter and with StopOnClientAfter: the replacement takes 5 to 20 s longer, and a lost leader stops a healthy worker. */
 function disconnectViolation({ Disconnect }: ReadGroup): string | false {
   if (!Disconnect)
-    return "states no disconnect policy: what happens when its node is cut off must be decided, not defaulted; use a singleton group";
+    return "has no disconnect policy: Nomad's default would decide what happens when its node is unreachable. Fix: use a singleton group";
   const extra = Object.keys(Disconnect).filter((key) => key !== "Replace" && key !== "Reconcile");
   if (Disconnect.Replace === true && Disconnect.Reconcile === "keep_replacement" && extra.length === 0) return false;
   return (
     `has disconnect policy ${JSON.stringify(Disconnect)}: ` +
-    `the worker is replaced as soon as its node is lost, the replacement is kept, ` +
-    `and LostAfter and StopOnClientAfter were both measured worse; ` +
-    `use { replace: true, reconcile: "keep_replacement" } and nothing else`
+    `the worker must be replaced as soon as its node is lost, and the replacement kept; ` +
+    `LostAfter and StopOnClientAfter slow the failover. ` +
+    `Fix: use exactly { replace: true, reconcile: "keep_replacement" }`
   );
 }
 
@@ -33,24 +33,25 @@ function worker(job: ReadJob): string[] {
   return [
     ...(job.Type === "service"
       ? []
-      : [`has type ${job.Type}: only a service is one copy that is always there; use a singleton group`]),
+      : [`has type ${job.Type}: only a service job keeps one allocation running. Fix: use a singleton group`]),
     ...REPEATS.filter((key) => Object.hasOwn(job, key)).map(
-      (key) => `has ${key}: it would start further workers; remove it`,
+      (key) => `has ${key}: it would start more workers. Fix: remove it`,
     ),
-    ...(count === 1 ? [] : [`has ${count} groups: each would run a worker; keep one`]),
+    ...(count === 1 ? [] : [`has ${count} groups: each would run a worker. Fix: keep one`]),
     ...groups(job, (group) => [
-      group.Count !== 1 && `count is ${group.Count}: two workers trade twice; use a singleton group`,
+      group.Count !== 1 && `count is ${group.Count}: two workers trade twice. Fix: use a singleton group`,
       (group.Scaling?.Min !== 1 || group.Scaling.Max !== 1) &&
-        "scaling is not bounded from 1 to 1: `nomad job scale` could start a second worker; use a singleton group",
+        "scaling is not bounded from 1 to 1: `nomad job scale` could start a second worker. Fix: use a singleton group",
       !group.Update &&
-        "states no update policy: Nomad's default decides how the old worker is followed by the new one; use a singleton group",
+        "has no update policy: Nomad's default would decide how the worker is replaced. Fix: use a singleton group",
       group.Update &&
         group.Update.Canary !== 0 &&
-        `has ${group.Update.Canary} canaries: a canary runs beside the worker; use a singleton group`,
-      Boolean(group.Spreads?.length) && "has a spread: it only makes sense for several copies; use a singleton group",
+        `has ${group.Update.Canary} canaries: a canary runs alongside the worker. Fix: use a singleton group`,
+      Boolean(group.Spreads?.length) &&
+        "has a spread: it applies only to multiple replicas. Fix: use a singleton group",
       disconnectViolation(group),
       Object.keys(group.RestartPolicy ?? {}).length === 0 &&
-        "has an empty restart policy: Nomad's default gives up after two attempts, and a minute without ingestion is a gap; state it",
+        "has an empty restart policy: Nomad's default gives up after two attempts, and a minute without ingestion is a gap. Fix: set one",
     ]),
   ];
 }
@@ -60,12 +61,12 @@ function entryPoint(job: ReadJob): string[] {
   if (job.ID !== JOBS.worker)
     return tasks(job, (task) => [
       runsWorker(task) &&
-        `runs the worker's program (src/jobs/worker.ts): it would trade beside ${JOBS.worker}; run it in ${JOBS.worker} only`,
+        `runs the worker's program (src/jobs/worker.ts): it would trade alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`,
     ]);
   const running = (job.TaskGroups ?? []).flatMap((group) => group.Tasks ?? []).filter(runsWorker);
   return running.length > 1
     ? [
-        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): two workers trade twice; keep one`,
+        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): two workers trade twice. Fix: keep one`,
       ]
     : [];
 }
@@ -73,8 +74,8 @@ function entryPoint(job: ReadJob): string[] {
 export const singleWorker: JobRule = {
   id: "single-worker",
   rule:
-    "The worker: a service, count 1, scaling 1 to 1, no canary, no spread, replaced as soon as its node is lost, " +
-    "stated restart and update policies; its program runs in one task of one job",
+    "The worker is a service job with count 1, scaling 1 to 1, no canary or spread, and explicit restart and update policies. " +
+    "It is replaced as soon as its node is lost, and its program runs in only one task",
   defects: [
     "count 2",
     "scaling up to 2",
@@ -105,9 +106,9 @@ const OF_BINANCE: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceB
 export const workerOnlyEnv: JobRule = {
   id: "worker-only-env",
   rule:
-    "`BINGX_WS_ENABLED`, scheduler intervals and the switches of Binance's socket, " +
-    "polling and backfill appear in the worker only (the latter in Binance's own jobs too), whether as environment, " +
-    "in a template or on a command line",
+    "Only the worker sets `BINGX_WS_ENABLED`, scheduler intervals, or Binance's WebSocket, " +
+    "polling and backfill switches (which the Binance jobs may also set), whether in its environment, " +
+    "a template or a command line",
   defects: [
     "the market data socket in the API",
     "a scheduler interval in a template of the API",
@@ -124,14 +125,16 @@ export const workerOnlyEnv: JobRule = {
       const named = keysNamedIn([task.Env, task.Config, task.Templates]);
       return [...WORKER_ONLY_KEYS]
         .filter((key) => named.has(key) && !(OF_BINANCE.includes(job.ID) && key.startsWith("BINANCE_")))
-        .map((key) => `sets ${key}: the same scheduler would run in a second process; give it to ${JOBS.worker} only`);
+        .map(
+          (key) => `sets ${key}: the same scheduler would run in a second process. Fix: set it in ${JOBS.worker} only`,
+        );
     });
   },
 };
 
 export const ownVariables: JobRule = {
   id: "own-variables",
-  rule: "A job's templates read the Nomad variables of its own service and its own secrets only, each by its full path",
+  rule: "A job's templates read only its own Nomad variables and secrets, each by its literal path",
   defects: [
     "the worker's tuning in the API",
     "the worker's tuning in a job that is no service of the app",
@@ -154,7 +157,7 @@ export const ownVariables: JobRule = {
           .filter((path) => path === undefined || !own.includes(path))
           .map(
             (path) =>
-              `template ${template.DestPath} reads ${path === undefined ? "variables without naming their path" : `variable ${path}`}: another service's tuning could start a second scheduler, and its secrets are denied to this job; read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
+              `template ${template.DestPath} reads ${path === undefined ? "variables without naming their path" : `variable ${path}`}: another service's tuning could start a second scheduler, and its secrets are denied to this job. Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
           ),
       ),
     );

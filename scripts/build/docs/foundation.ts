@@ -15,14 +15,14 @@ interface Row {
 
 export const FOUNDATION_ROWS: readonly Row[] = [
   {
-    thing: "Tailnet policy: tags, grants, tests; merged into the operator's at plan time",
+    thing: "Tailnet policy: tags, grants, tests; merged into yours at plan time",
     addresses: [
       "tailscale_acl.tailnet_policy",
       "data.tailscale_acl.tailnet_live-policy",
       "data.tailscale_devices.tailnet_all-devices",
     ],
   },
-  { thing: "The policy as it was found, to restore it", addresses: ["terraform_data.tailnet_policy-as-found"] },
+  { thing: "Original tailnet policy, for rollback", addresses: ["terraform_data.tailnet_policy-as-found"] },
   {
     thing: "Tags of the existing nodes",
     addresses: ["tailscale_device_tags.tailnet_tags", "data.tailscale_devices.tailnet_device"],
@@ -34,7 +34,7 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     addresses: ["tailscale_tailnet_key.tailnet_witness-key"],
   },
   {
-    thing: "Vultr witness, with cloud-init that installs pinned Tailscale and Nomad and joins",
+    thing: "Vultr witness, with cloud-init that installs pinned Tailscale and Nomad",
     addresses: ["vultr_instance.witness_machine_instance", "data.vultr_os.witness_machine_os"],
   },
   {
@@ -50,24 +50,24 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "The witness's SSH host key, known before the machine is made",
+    thing: "The witness's SSH host key, generated before the machine exists",
     addresses: ["tls_private_key.witness_machine_host-key"],
   },
   {
-    thing: "The name under which the witness joins: one for each machine, so a lost one is made anew",
+    thing: "The witness's tailnet name, unique per machine so that a lost one can be recreated",
     addresses: ["data.tailscale_devices.witness-name", "data.vultr_instances.witness-name"],
   },
   {
-    thing: "The witness's tailnet address, read back",
+    thing: "The witness's tailnet address",
     addresses: ["data.tailscale_device.witness_device", "terraform_data.witness_device_address"],
   },
   {
-    thing: "Consul's gossip key and authority for the witness, from node to node",
+    thing: "Consul's gossip key and CA, copied from a node to the witness",
     addresses: ["terraform_data.witness_consul-trust_delivery"],
   },
-  { thing: "Certificate authority", addresses: ["tls_private_key.pki_ca-key", "tls_self_signed_cert.pki_ca"] },
+  { thing: "Nomad CA", addresses: ["tls_private_key.pki_ca-key", "tls_self_signed_cert.pki_ca"] },
   {
-    thing: "Server and client certificates: one for both roles of a node",
+    thing: "Node certificates, each valid for server and client",
     addresses: ["tls_private_key.pki_", "tls_cert_request.pki_", "tls_locally_signed_cert.pki_"],
   },
   { thing: "Gossip key", addresses: ["random_bytes.pki_gossip"] },
@@ -75,9 +75,9 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     thing: "Check that no node runs a foreign Nomad or Consul, before any node is changed",
     addresses: ["terraform_data.ownership_"],
   },
-  { thing: "Node bundles, first start: every server that does not run", addresses: ["terraform_data.nodes_start"] },
+  { thing: "Node bundles, first start: all servers not yet running", addresses: ["terraform_data.nodes_start"] },
   {
-    thing: "Node bundles, one node at a time, each with a healthy quorum before and after",
+    thing: "Node bundles, rolling update: one node at a time, with a quorum check before and after",
     addresses: ["terraform_data.nodes_turn"],
   },
   {
@@ -101,7 +101,7 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "What jobs may do in Nomad: variables, the guardian its evaluations, and the backup its snapshot",
+    thing: "Nomad policies for jobs: variables, the guardian's evaluations, the backup's snapshot",
     addresses: [
       "nomad_acl_policy.access_variables",
       "nomad_acl_policy.access_ledger",
@@ -111,13 +111,13 @@ export const FOUNDATION_ROWS: readonly Row[] = [
   { thing: "KV version 2 mount", addresses: ["vault_mount.vault-workloads_kv"] },
   { thing: "Vault JWT auth for Nomad workload identity", addresses: ["vault_jwt_auth_backend.vault-workloads_login"] },
   {
-    thing: "One Vault role and policy a job, bound to namespace and job id",
+    thing: "One Vault role and policy per job, bound to namespace and job id",
     addresses: ["vault_jwt_auth_backend_role.vault-workloads_role", "vault_policy.vault-workloads_policy"],
   },
   { thing: "Vault policy for operators who write the secrets", addresses: ["vault_policy.vault-workloads_operator"] },
   { thing: "Consul JWT auth method", addresses: ["consul_acl_auth_method.consul-workloads_login"] },
   {
-    thing: "One Consul binding rule, role and policy a job that registers a service",
+    thing: "One Consul binding rule, role and policy per job that registers a service",
     addresses: [
       "consul_acl_binding_rule.consul-workloads",
       "consul_acl_role.consul-workloads",
@@ -133,7 +133,7 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "The authority's public certificate, which the next stacks read and tools trust",
+    thing: "The CA certificate, for later stacks and tools",
     addresses: ["output.cross-stack-output", "output.nomad-ca"],
   },
 ];
@@ -166,12 +166,11 @@ export function foundationPage(stack: Addressed): string {
   return [
     "# What foundation contains",
     "",
-    "Each part of the design with its Terraform address in production.",
-    "The addresses help to read a plan, with `terraform state show`, and with `-target` in an emergency.",
+    "Production's Terraform addresses, for reading a plan, `terraform state show`, or `-target` in an emergency.",
     "Legacy's lease and the cutover operator's identity are in the cutover stack.",
-    "Without Vault, one policy a job (`variable-workloads`) takes the place of the Vault rows, and no Vault credential is needed.",
+    "Without Vault, one policy per job (`variable-workloads`) replaces the Vault rows, and no Vault credential is needed.",
     "",
-    "| thing | Terraform address |",
+    "| component | Terraform address |",
     "|---|---|",
     ...FOUNDATION_ROWS.map(
       (row) =>
@@ -180,13 +179,13 @@ export function foundationPage(stack: Addressed): string {
           .join("<br>")} |`,
     ),
     "",
-    "The providers read their credentials from the operator's environment variables: " +
+    "The providers read their credentials from " +
       "`VULTR_API_KEY`, `TAILSCALE_OAUTH_CLIENT_ID` and `TAILSCALE_OAUTH_CLIENT_SECRET` (or `TAILSCALE_API_KEY`), " +
       "`VAULT_TOKEN` and `CONSUL_HTTP_TOKEN`.",
-    "Where a private authority signed the certificates of Vault or Consul, `VAULT_CACERT` and `CONSUL_CACERT` name its file.",
-    "The operator's SSH agent needs a key that the nodes accept.",
+    "If Vault or Consul uses a private CA, set `VAULT_CACERT` or `CONSUL_CACERT`.",
+    "Your SSH agent needs a key that the nodes accept.",
     "",
-    "This page is made by `npm run docs`.",
+    "Generated by `npm run docs`.",
     "",
   ].join("\n");
 }
