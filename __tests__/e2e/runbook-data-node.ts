@@ -1,4 +1,4 @@
-/** Loses the data node, and recovers by "The data node is gone" of docs/guides/restore.md. */
+/** Loses the data node, and recovers by docs/runbooks/data-node-lost.md. */
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,9 @@ import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, 
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
 
-export const RESTORE_PAGE = "docs/guides/restore.md";
+const RESTORE_PAGE = "docs/guides/restore.md";
+const DATA_NODE_PAGE = "docs/runbooks/data-node-lost.md";
+export const RESUME_PAGE = "docs/runbooks/resume-trading.md";
 /** The lab's environment with the edits that the page asks for. */
 export const MOVED = "lab-without-server-1";
 const MOVED_CONVEX = "http://127.0.0.1:23310";
@@ -54,7 +56,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
     began += Date.now() - start;
   };
   try {
-    for (const step of stepsIn(operator.section(RESTORE_PAGE, "The data node is gone"))) {
+    for (const step of stepsIn(operator.section(DATA_NODE_PAGE, "Action"))) {
       for (const command of commandsIn(step)) outputs.set(command, await operator.run(command, { values }));
       if (step.includes("`dataPlane.node")) operator = await restoreOperator(MOVED);
       // Out of order, both are refused at once, and the next step still works.
@@ -67,7 +69,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
         expect((await request(`${MOVED_CONVEX}/version`)).status).toBe(200);
         await untimed(async () => outputs.set("fingerprint", await operator.run(`${GVFX} data fingerprint`)));
       }
-      if (step.includes("(#before-trading-goes-on)")) {
+      if (step.includes("(resume-trading.md)")) {
         recoverySeconds = ((await resumeTrading(operator, marker)) - began) / 1_000;
         process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
       }
@@ -87,7 +89,8 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   expect(restored).toContainEqual(expect.stringMatching(/^ingestion_runs [1-9]/));
   expect(live).toEqual(expect.arrayContaining(restored));
   expect(await claimKinds()).not.toContain("restore");
-  expect(await operator.awaitChecks([`${GVFX} lease status`], 90)).toContain("server-2");
+  const verification = commandsIn(operator.section(DATA_NODE_PAGE, "Verification"));
+  expect(await operator.awaitChecks(verification, 90)).toContain("server-2");
   expect((await request("http://127.0.0.1:29090/-/healthy")).status).toBe(200);
   expect(recoverySeconds).toBeLessThan(RTO);
   return { environment: MOVED, convexUrl: MOVED_CONVEX };
@@ -116,7 +119,7 @@ export async function claimKinds(): Promise<string[]> {
 /** @returns when the API first answered with restored data */
 async function resumeTrading(operator: Operator, marker: string): Promise<number> {
   let servedAt = Infinity;
-  for (const step of stepsIn(operator.section(RESTORE_PAGE, "Before trading goes on"))) {
+  for (const step of stepsIn(operator.section(RESUME_PAGE, "Action"))) {
     await operator.runAll(commandsIn(step));
     if (step.includes("/kill-switch")) {
       await eventually(60, async () => expect(await killSwitch()).toEqual({ enabled: true, reason: marker }));

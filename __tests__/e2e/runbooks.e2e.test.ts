@@ -22,14 +22,14 @@ import {
   nomadJson,
   running,
 } from "./lab-fixture";
-import { GVFX, Operator, stepsIn } from "./runbook";
+import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import {
   claimKinds,
   loseDataNodeAndRecover,
   MOVED,
   replaceDataNode,
-  RESTORE_PAGE,
   restoreOperator,
+  RESUME_PAGE,
 } from "./runbook-data-node";
 import { prepareMachines, replaceMachines } from "./runbook-replace";
 
@@ -37,6 +37,7 @@ jest.setTimeout(Duration.minutes(15).milliseconds);
 
 const dataNode = environment.nodes.find(({ name }) => name === environment.dataPlane.node)!;
 const otherNode = nodeWithoutData(environment).name;
+const SERVERS_LOST_PAGE = "docs/runbooks/nomad-servers-lost.md";
 const THREE_VOTERS = /Failure ?Tolerance\W+1/;
 
 async function writeVault(path: string, body: object = {}): Promise<string> {
@@ -181,7 +182,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
 
   test("all Nomad servers are lost: the snapshot of a backup restores the jobs", async () => {
     const operator = new Operator(MOVED);
-    const page = operator.section(RESTORE_PAGE, "All Nomad servers are lost");
+    const page = operator.section(SERVERS_LOST_PAGE, "Action");
     const [halt, , synth, install, fetch, restore, restart, purge, deploy] = stepsIn(page);
     const old = await nomadJson<{ ID: string; Name: string }[]>("/v1/nodes");
     await backup();
@@ -199,7 +200,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(["nomad node status"], 60);
     for (const { ID } of old) await operator.follow(purge, { values: { NODE_ID: ID } });
     await operator.follow(deploy);
-    await operator.follow(operator.section(RESTORE_PAGE, "Before trading goes on"));
-    await operator.awaitChecks([`${GVFX} status`, `${GVFX} lease status`, `${GVFX} smoke`], 240);
+    await operator.follow(operator.section(RESUME_PAGE, "Action"));
+    await operator.awaitChecks(commandsIn(operator.section(SERVERS_LOST_PAGE, "Verification")), 240);
   });
 });

@@ -125,7 +125,7 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     "in place on a target that does not answer",
     { nodes: [{ name: "server-1", silent: "timeout" }, node("server-2")] },
     { mode: "in-place" },
-    /server-1.*timeout.*server-2.*docs\/guides\/restore.md/,
+    /server-1.*timeout.*server-2.*docs\/runbooks\/data-node-lost.md/,
   ],
   ["a target that is no node", {}, { target: "server-9" }, /"server-9".*server-1, server-2/],
   [

@@ -35,7 +35,7 @@ test("in place: proven, swapped between stop and start, with what was found in t
     next: [
       expect.stringMatching(/gvfx-api.*gvfx-worker/),
       ELSEWHERE,
-      expect.stringMatching(/docs\/guides\/restore.md/),
+      expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
       expect.stringMatching(/data restore --start$/),
     ],
   });

@@ -61,7 +61,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         look: ["nomad node status", "nomad server members", `${gvfx} status`],
         otherwise: [
           `If it runs but does not rejoin, read its logs, on the node as root: ${code("journalctl -u nomad -u consul -n 50 --no-pager")}.`,
-          `If ${dataPlane.node} is lost for good, [restore its data](../guides/restore.md#the-data-node-is-gone) first.`,
+          `If ${dataPlane.node} is lost for good, [restore its data](data-node-lost.md) first.`,
           `To replace a node, power the old machine off. For an app node, remove it from Nomad, so that no job waits for it: ` +
             `${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${code("nomad node status -verbose")} shows the ID.`,
           `Prepare a machine with Docker, your SSH key, and the old one's name and address on the tailnet. Copy ${files.join(", ")} from another node. ` +

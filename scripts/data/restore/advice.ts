@@ -12,7 +12,7 @@ export function beforeTrading(environment: string, gvfx: string): string[] {
       `Only the exchange knows the orders since then`,
     ELSEWHERE,
     `to keep workers from trading once the app runs, set the owner in Consul to nobody, set every kill switch, ` +
-      `reconcile with the exchange: docs/guides/restore.md, "Before trading goes on"`,
+      `reconcile with the exchange: docs/runbooks/resume-trading.md`,
     `to start the app of "${environment}": ${gvfx} data restore --start`,
   ];
 }

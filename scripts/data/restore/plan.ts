@@ -137,7 +137,7 @@ function unreachable(
       other === undefined
         ? `no app node answers; see why: ${gvfx} doctor`
         : mode === "in-place"
-          ? `when it is gone for good, move the data plane to ${other}: docs/guides/restore.md, "The data node is gone"`
+          ? `when it is gone for good, move the data plane to ${other}: docs/runbooks/data-node-lost.md`
           : `bring it back, or restore to ${other}: --to ${other}`,
   };
 }
@@ -225,13 +225,13 @@ function inPlaceProblems(
   if (name !== dataNode)
     problems.push({
       what: `the data plane's jobs run on ${dataNode}: data put in place on ${name} would be used by nobody`,
-      fix: `restore to ${dataNode}, or, when that is gone for good, set dataPlane.node = "${name}" first: docs/guides/restore.md, "The data node is gone"`,
+      fix: `restore to ${dataNode}, or, when that is gone for good, set dataPlane.node = "${name}" first: docs/runbooks/data-node-lost.md`,
     });
   for (const { path, mountPoint } of target.volumes)
     if (mountPoint)
       problems.push({
         what: `${path} is a file system of its own, which cannot be renamed, so nothing would be kept of what is in it`,
-        fix: `restore beside (--beside), stop the jobs, and move the data by hand: docs/guides/restore.md, "A volume is a mount point"`,
+        fix: `restore beside (--beside), stop the jobs, and move the data by hand: docs/runbooks/restore-in-place.md, "A volume is a mount point"`,
       });
   if (jobs === undefined || "unknown" in jobs)
     problems.push({
@@ -305,7 +305,7 @@ function notes(
       `one that was set after the restore point is off again; they start with: ${gvfx} data restore --start`,
   );
   list.push(
-    "what was written after the restore point is not in it: orders since then are known to the exchange alone; reconcile them before trading goes on (docs/guides/restore.md)",
+    "what was written after the restore point is not in it: orders since then are known to the exchange alone; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
   );
   list.push(ELSEWHERE);
   if (!stopped.some((id) => !APP_JOBS.includes(id)) && Array.isArray(jobs))

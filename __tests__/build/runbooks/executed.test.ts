@@ -1,0 +1,59 @@
+/** The hand-written runbooks, read as the end-to-end tests read them: a changed order fails here, without a lab. */
+import { commandsIn, GVFX, Operator, stepsIn } from "../../e2e/runbook";
+
+const operator = new Operator("lab");
+const section = (page: string, title: string): string => operator.section(`docs/runbooks/${page}.md`, title);
+const commandsByStep = (page: string): string[][] =>
+  stepsIn(section(page, "Action")).map((step) => commandsIn(step).map((command) => command.replace(`${GVFX} `, "")));
+const stepsWith = (page: string, marker: string): number[] =>
+  stepsIn(section(page, "Action")).flatMap((step, index) => (step.includes(marker) ? [index + 1] : []));
+
+test("a lost data node is restored before any deploy, and trading resumes before app is deployed", () => {
+  expect(commandsByStep("data-node-lost")).toEqual([
+    [],
+    [],
+    ["data restore --in-place --confirm lab"],
+    ["deploy data-plane --alone"],
+    [],
+    ["deploy app --alone"],
+    ["deploy foundation"],
+    [],
+    ["data backups", "data export --from nomad --out FILE"],
+  ]);
+  const markers = ["`dataPlane.node", "--in-place", "deploy data-plane", "(resume-trading.md)", "`CONVEX_URL`"];
+  expect(markers.map((marker) => stepsWith("data-node-lost", marker))).toEqual([[2], [3], [4], [5], [8]]);
+  expect(commandsIn(section("data-node-lost", "Verification"))).toEqual([`${GVFX} lease status`]);
+});
+
+test("the worker gets the lease only after the kill switches are set", () => {
+  expect(commandsByStep("resume-trading")).toEqual([
+    ["consul kv put gvfx/worker-owner nobody"],
+    ["data restore --start"],
+    [],
+    [],
+    ["lease give nomad --legacy-worker-stopped"],
+  ]);
+  expect(stepsWith("resume-trading", "/kill-switch")).toEqual([3]);
+});
+
+test("trading is disabled before Nomad's snapshot is restored", () => {
+  expect(commandsByStep("nomad-servers-lost")).toEqual([
+    ["consul kv put gvfx/worker-owner nobody"],
+    [],
+    ["diff foundation"],
+    [expect.stringMatching(/^terraform -chdir=cdktf\.out\.lab\/stacks\/foundation apply /)],
+    ["data restore --beside"],
+    ["nomad operator snapshot restore FILE"],
+    ["systemctl restart nomad"],
+    ["nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null"],
+    ["deploy foundation"],
+    [],
+  ]);
+  expect(commandsIn(section("nomad-servers-lost", "Verification"))).toHaveLength(3);
+});
+
+test("the restore guide sets the operator's tokens", () => {
+  expect(operator.section("docs/guides/restore.md", "Credentials")).toMatch(
+    /```sh\neval .+\nexport NOMAD_TOKEN=.+ operator-token\)"\nexport CONSUL_HTTP_TOKEN=.+\n```/,
+  );
+});
