@@ -169,13 +169,13 @@ export function parseBackupManifest(text: string): BackupManifest {
     value = JSON.parse(text);
   } catch (error) {
     throw new Error(
-      `manifest.json is not JSON (${(error as Error).message}): the backup is damaged, or was made by another program; choose another restore point`,
+      `manifest.json is not JSON (${(error as Error).message}): the backup is damaged, or was created by another program; choose another restore point`,
     );
   }
   const version = (value as { version?: unknown } | null)?.version;
   if (version !== MANIFEST_VERSION)
     throw new Error(
-      `manifest.json has version ${JSON.stringify(version)}, and this program reads version ${MANIFEST_VERSION}: use the revision of this repository that made the backup`,
+      `manifest.json has version ${JSON.stringify(version)}, and this program reads version ${MANIFEST_VERSION}: use the revision of this repository that created the backup`,
     );
   const parsed = backupManifestSchema.safeParse(value);
   if (parsed.success) return parsed.data;

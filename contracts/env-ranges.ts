@@ -44,10 +44,10 @@ interface Range {
 export const ENV_RANGES: readonly Range[] = [
   { keys: POSITIVE, test: (value) => Number(value) > 0, expected: "a number above 0" },
   { keys: NOT_NEGATIVE, test: (value) => Number(value) >= 0, expected: "0 or more" },
-  { keys: SHARES, test: (value) => Number(value) >= 0 && Number(value) <= 1, expected: "a share from 0 to 1" },
+  { keys: SHARES, test: (value) => Number(value) >= 0 && Number(value) <= 1, expected: "a ratio from 0 to 1" },
   {
     keys: ["RL_ONLINE_LEARNING_INTERVAL"],
     test: (value) => /^\d+[mhdwM]$/.test(value),
-    expected: 'an interval of candles, for example "5m"',
+    expected: 'a candle interval, for example "5m"',
   },
 ];

@@ -75,7 +75,7 @@ export function entriesFor(service: AppService): EnvEntry[] {
 }
 
 const EXPECTED: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean; readonly expected: string }>> = {
-  string: { test: (v) => v.length > 0, expected: "a non-empty text; leave the key out to unset it" },
+  string: { test: (v) => v.length > 0, expected: "a non-empty string; omit the key to unset it" },
   url: { test: isUrl, expected: 'an absolute URL, for example "http://gvfx-api.service.consul:8787"' },
   int: {
     test: (v) => /^-?\d+$/.test(v) && Number.isSafeInteger(Number(v)),
@@ -87,7 +87,7 @@ const EXPECTED: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean
     test: (v) => v.split(",").every((part) => part.length > 0 && part.trim() === part),
     expected: 'a comma-separated list without spaces, for example "BTC-USDT,ETH-USDT"',
   },
-  enum: { test: (v) => v.length > 0, expected: "one of the values that the app names" },
+  enum: { test: (v) => v.length > 0, expected: "one of the values that the app accepts" },
 };
 
 function isUrl(value: string): boolean {

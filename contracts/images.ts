@@ -70,7 +70,7 @@ export function parseImageLock(input: unknown): ImageLock {
 
 function entryErrors(role: string, value: unknown): string[] {
   if (!(IMAGE_ROLES as readonly string[]).includes(role))
-    return [`${role} is no image of the platform; remove it (roles: ${IMAGE_ROLES.join(", ")})`];
+    return [`${role} is not an image of the platform; remove it (roles: ${IMAGE_ROLES.join(", ")})`];
   const { digest, source } = (value ?? {}) as Partial<LockedImage>;
   const errors: string[] = [];
   if (digest !== null && !/^sha256:[0-9a-f]{64}$/.test(String(digest)))
@@ -78,9 +78,9 @@ function entryErrors(role: string, value: unknown): string[] {
       `${role}.digest is ${JSON.stringify(digest)}; use a digest such as "sha256:e3b0…b855" (a tag can be moved to another image), or null`,
     );
   if (digest === UNPINNED_DIGEST)
-    errors.push(`${role}.digest is all zeros, which no image has; use the digest that the registry gives, or null`);
+    errors.push(`${role}.digest is all zeros, which no image has; use the digest that the registry reports, or null`);
   if (source !== null && typeof source !== "string")
-    errors.push(`${role}.source is ${JSON.stringify(source)}; use a text, or null`);
+    errors.push(`${role}.source is ${JSON.stringify(source)}; use a string, or null`);
   return errors;
 }
 

@@ -41,14 +41,14 @@ const generationsSchema = z
         code: "custom",
         input: accepted,
         path: ["accepted"],
-        message: `${accepted.join(" and ")} do not follow each other; a rotation accepts a generation and the next one, for example [1, 2]`,
+        message: `${accepted.join(" and ")} are not consecutive; a rotation accepts a generation and the next one, for example [1, 2]`,
       });
     if (!accepted.includes(used))
       issues.push({
         code: "custom",
         input: used,
         path: ["used"],
-        message: `${used} is used and not accepted: every node would refuse the others; use one of ${accepted.join(", ")}`,
+        message: `${used} is used but not accepted: every node would refuse the others; use one of ${accepted.join(", ")}`,
       });
   });
 const rotationSchema = z.strictObject({
@@ -66,7 +66,7 @@ export function parseRotation(text: string, file: string): Rotation {
   const parsed = rotationSchema.safeParse(parsedJson(text));
   if (!parsed.success)
     throw new Error(
-      `${file} does not say which keys are in use, and nothing was done. It is written by gvfx rotate; take it back from git, or correct it:\n${z.prettifyError(parsed.error)}`,
+      `${file} is invalid, so the keys in use are unknown; nothing was done. gvfx rotate writes it; restore it from git, or correct it:\n${z.prettifyError(parsed.error)}`,
     );
   return parsed.data;
 }
@@ -89,13 +89,13 @@ export function parseAuthority(saved: string, file: string): string {
     throw new ProblemError(
       "private-key",
       { file },
-      `${file} holds a private key, and is committed: take it out of git and its history, and rotate the authority (gvfx rotate authority)`,
+      `${file} contains a private key and is committed: remove it from git and its history, and rotate the CA (gvfx rotate authority)`,
     );
   if (!CERTIFICATES.test(text))
     throw new ProblemError(
       "no-certificates",
       { file },
-      `${file} does not hold certificates as PEM alone, so no provider would trust Nomad by it; write it again: gvfx authority`,
+      `${file} must contain only PEM certificates, or no provider can verify Nomad; regenerate it: gvfx authority`,
     );
   return text;
 }

@@ -33,7 +33,7 @@ function compiled(options) {
     );
     const unknown = /^Could not resolve "([^./].*?)"/m.exec(error.errors.map(({ text }) => text).join("\n"))?.[1];
     throw new SourceError(
-      `${lines.join("\n")}\nNothing was run: the source cannot be read as it is.\nFix: ${unknown ? `npm ci, or where ${unknown} is a package of your own: npm install ${unknown}` : "correct it there, or just before: a comma or a bracket may be missing"}; then repeat the command`,
+      `${lines.join("\n")}\nNothing was run: the source does not compile.\nFix: ${unknown ? `npm ci, or if ${unknown} is your own dependency: npm install ${unknown}` : "correct that line or the one before: a comma or a bracket may be missing"}; then rerun the command`,
     );
   }
 }
@@ -57,7 +57,7 @@ function evaluated(script, file, map) {
     script.runInThisContext()(module.exports, createRequire(file), module, file, dirname(file));
   } catch (error) {
     throw new SourceError(
-      `${thrownAt(error, file, map)}${error?.message ?? error}\nNothing was run: the source stops there.\nFix: import or define what is missing, or correct that line; then repeat the command`,
+      `${thrownAt(error, file, map)}${error?.message ?? error}\nNothing was run: the source throws at that line.\nFix: import or define what is missing, or correct that line; then rerun the command`,
       { cause: error },
     );
   }

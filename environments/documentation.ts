@@ -94,8 +94,8 @@ export function filledIn<T extends object>(environment: T, file: string): T {
   throw new ProblemError(
     "worked-example",
     { file, paths: left.map(({ path }) => path) },
-    `${file} still has ${left.length} values of the worked example, which belong to nobody:\n` +
-      `${lines.join("\n")}\nNothing was asked, and nothing changed.\n` +
-      `Fix: write a file for your machines (gvfx init), or fill in yours there; npm start lists what is left`,
+    `${file} still has ${left.length} placeholder values from the example:\n` +
+      `${lines.join("\n")}\nNo request was sent, and nothing changed.\n` +
+      `Fix: create a file for your machines (gvfx init), or replace these values; npm start lists those that remain`,
   );
 }

@@ -23,7 +23,7 @@ export function readImageLock(file: string): ImageLock {
     throw new ProblemError(
       "no-json",
       { file },
-      `${file} is no JSON (${(error as Error).message}), so the images are not known\nFix: take it back from git`,
+      `${file} is not valid JSON (${(error as Error).message}), so the image digests are unknown\nFix: restore it from git`,
     );
   }
   return parseImageLock(content);

@@ -20,8 +20,8 @@ export function isPath(selector: string): boolean {
 export function readEnvironmentFile(file: string): unknown {
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
     throw new SourceError(
-      `${file}: there is no such file\n` +
-        `GVFX_ENV has "/" or "." in it, and is taken for the path of an environment file.\n` +
+      `${file}: no such file\n` +
+        `GVFX_ENV contains "/" or ".", so it is treated as the path of an environment file.\n` +
         `Fix: GVFX_ENV=<path of a .ts, .js or .json file>, or a name without them`,
     );
   const text = decoded(readFileSync(file));
@@ -55,7 +55,7 @@ function environmentIn(exported: unknown, file: string): unknown {
   if (found.length === 1 || found[0]?.[0] === "default") return found[0][1];
   throw new SourceError(
     `${file}: exports ${found.length > 0 ? `${found.length} environments, ${found.map(([name]) => name).join(" and ")}` : "no environment"}\n` +
-      `It is not known which one is meant, and nothing was run.\n` +
+      `The file must export exactly one environment, or a default. Nothing was run.\n` +
       `Fix: export default { name: …, nodes: …, … }, as ${resolve(SOURCES, "environments/production.ts")} shows`,
   );
 }

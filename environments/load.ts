@@ -95,7 +95,7 @@ export function requireFreeName(name: string): void {
     { name, files: [local, other] },
     `${other} defines "${name}" and is not an unedited example, so ${local} cannot define it too.\n` +
       `One of them would be ignored; nothing was done.\n` +
-      `Fix: keep one: do without ${local} or give it another name, or restore the shipped ${other} from git`,
+      `Fix: keep one: delete or rename ${local}, or restore the shipped ${other} from git`,
   );
 }
 
@@ -105,7 +105,7 @@ export function checkLocalFile(name: string, content: unknown): Environment {
   const environment = parseEnvironment(file, content);
   if (environment.name !== name)
     throw new EnvironmentError(file, [
-      { path: "name", message: `is "${environment.name}", but the file's name says "${name}"`, example: name },
+      { path: "name", message: `is "${environment.name}", but the file name implies "${name}"`, example: name },
     ]);
   mustShareNothing(
     holder(file, environment),
@@ -130,7 +130,7 @@ function registered(name: string): Environment {
     throw new ProblemError(
       "no-environment",
       { name },
-      `"${name}" is no environment; there are ${environmentNames().join(", ")} (environments/load.ts), each gvfx.<name>.ts in this folder, and any file by its path.\n` +
+      `"${name}" is not an environment; available are ${environmentNames().join(", ")} (environments/load.ts), each gvfx.<name>.ts in this folder, and any file by its path.\n` +
         `Nothing was done.\nFix: GVFX_ENV=${DEFAULT_ENVIRONMENT}`,
     );
   const environment = parseEnvironment(name, known[name]);
@@ -138,7 +138,7 @@ function registered(name: string): Environment {
     throw new EnvironmentError(name, [
       {
         path: "name",
-        message: `is "${environment.name}", and environments/load.ts registers it as "${name}": it would write where "${environment.name}" does`,
+        message: `is "${environment.name}", and environments/load.ts registers it as "${name}": it would overwrite the files of "${environment.name}"`,
         example: name,
       },
     ]);

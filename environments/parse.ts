@@ -17,7 +17,7 @@ export class EnvironmentError extends Error {
     );
     super(
       `environment "${environment}" has ${findings.length} error${findings.length === 1 ? "" : "s"}; nothing was synthesized\n` +
-        `${lines.join("\n")}\nFix: write in its file what is said there; then repeat the command`,
+        `${lines.join("\n")}\nFix: correct these fields in the environment file, then rerun the command`,
     );
     this.name = "EnvironmentError";
   }

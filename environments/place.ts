@@ -11,9 +11,7 @@ export const IN_CHECKOUT = relative(SOURCES, process.cwd()).split("/")[0] !== ".
 function sourcesAbove(folder: string): string {
   if (existsSync(join(folder, "scripts", "gvfx.ts"))) return folder;
   if (folder === dirname(folder))
-    throw new Error(
-      "the platform's sources are not above this file: run gvfx from a whole checkout, or from its package",
-    );
+    throw new Error("cannot find the platform's sources: run gvfx from a complete checkout, or from its package");
   return sourcesAbove(dirname(folder));
 }
 
@@ -22,6 +20,6 @@ export function mustBeRoot(): void {
   const here = relative(SOURCES, process.cwd());
   if (here !== "" && !here.startsWith(".."))
     throw new Error(
-      `${here} is a folder inside the checkout\nStates, journals and stacks are in its root, and none of them would be found from here.\nFix: cd ${SOURCES}`,
+      `${here} is a subdirectory of the checkout\nState, journals and stacks are in its root and would not be found from here.\nFix: cd ${SOURCES}`,
     );
 }

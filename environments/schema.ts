@@ -43,7 +43,7 @@ export const environmentSchema = z.strictObject({
   nodes: withExample(
     z
       .array(appNodeSchema)
-      .length(2, "must be two app nodes: with the witness they are three voters, of which two are a quorum"),
+      .length(2, "must be two app nodes: with the witness they form three voters, with a quorum of two"),
     [{ name: "server-1" }, { name: "server-2" }],
   ),
   witness: witnessSchema,

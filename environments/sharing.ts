@@ -14,18 +14,18 @@ export interface Holder {
   readonly own: Readonly<Record<string, string | undefined>>;
 }
 
-const STATE = "a deploy would take the other's machines and data for its own, and change or destroy them";
+const STATE = "a deploy could change or destroy the other environment's machines and data";
 /** By field: the harm when two environments share its value, and a value to write instead, by the environment's name. */
 const FIELDS: Readonly<Record<string, readonly [why: string, instead: (name: string) => string]>> = {
   name: [`both would write to ${outputFolder("<name>")} and .gvfx/<name>`, (name) => `${name}-2`],
   "backend.folder": [STATE, (name) => `.gvfx/state/${name}`],
   "backend.workspacePrefix": [STATE, (name) => `gvfx-${name}`],
   "nomad.rotationFile": [
-    "a rotation of one's keys would be half a rotation of the other's",
+    "rotating one environment's keys would partly rotate the other's",
     (name) => `environments/${name}.rotation.json`,
   ],
   "nomad.authorityFile": [
-    "one of them would trust the other's Nomad, and not its own",
+    "one of them would trust the other's Nomad CA instead of its own",
     (name) => `environments/${name}.ca.pem`,
   ],
 };
@@ -74,7 +74,7 @@ export function sharedFindings(one: Holder, others: readonly Holder[]): Finding[
       return [
         {
           path,
-          message: `${shown} is that of "${other.label}" too: ${why}; write another in "${changes.label}"`,
+          message: `${shown} is also used by "${other.label}": ${why}; change it in "${changes.label}"`,
           example: instead(changes.name),
         },
       ];

@@ -179,7 +179,7 @@ describe("what the environment decides", () => {
     [
       "an alert that one failed run would raise",
       { lateAfter: "20m" },
-      /lateAfter: 20m is shorter than twice the interval 10m and 10m for a run/,
+      /lateAfter: 20m is shorter than twice the interval 10m plus 10m for a run/,
     ],
     [
       "a retention that MinIO cannot count",

@@ -89,7 +89,7 @@ test("gvfx diff names the secrets that a template starts to read, optional ones 
 test("a snapshot of Vault is refused in an environment without Vault", () => {
   const backup = { clusterSnapshots: { vault: { permitted: true } } };
   expect(() => parseEnvironment("production", { ...colocated, dataPlane: { ...colocated.dataPlane, backup } })).toThrow(
-    /clusterSnapshots\.vault: asks for snapshots of Vault/,
+    /clusterSnapshots\.vault: enables Vault snapshots/,
   );
 });
 

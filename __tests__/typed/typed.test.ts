@@ -22,7 +22,7 @@ test.each<[planted: string, why: RegExp]>([
   ["deploy it: npx cdktf deploy data-plane", /without those that it depends on/],
   ["start it with: npm run labb", /no script labb/],
   ["start it with: npm run lab --owner legacy", /come after --/],
-  ["see: GVFX_ENV=stagging npm run gvfx -- doctor", /"stagging" is no environment/],
+  ["see: GVFX_ENV=stagging npm run gvfx -- doctor", /"stagging" is not an environment/],
 ])("a sentence with a wrong command is found: %s", (planted, why) => {
   expect(whyNot(commandsIn(planted, false))).toEqual([expect.stringMatching(why)]);
 });

@@ -11,7 +11,7 @@ export const authoritySchema = withExample(
         .string()
         .regex(
           /^-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n$/,
-          "must be one certificate as PEM, with a line end",
+          "must be one PEM certificate with a trailing newline",
         ),
     }),
     /** Of a lab, whose authority is made after its environment was written. While the file is not there, no server is asked. */

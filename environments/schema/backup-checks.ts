@@ -29,19 +29,19 @@ export function backupFindings({
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
     findings.push({
       path: `${AT}.objectRetention`,
-      message: `${backup.objectRetention} is not a whole number of days, which is what MinIO counts in`,
+      message: `${backup.objectRetention} is not a whole number of days, which MinIO requires`,
       example: "30d",
     });
   if (backup.interval.isLongerThan(backup.checkEvery))
     findings.push({
       path: `${AT}.checkEvery`,
-      message: `${backup.checkEvery} is shorter than the interval ${backup.interval}: the check is a part of a run`,
+      message: `${backup.checkEvery} is shorter than the interval ${backup.interval}: the check is part of a run`,
       example: "24h",
     });
   if (clusterSnapshots.vault?.permitted && !vault)
     findings.push({
       path: `${AT}.clusterSnapshots.vault`,
-      message: "asks for snapshots of Vault, but the environment has no vault section; remove it",
+      message: "enables Vault snapshots, but the environment has no vault section; remove it",
     });
   if (clusterSnapshots.vault?.permitted && vault) {
     const { authority } = clusterSnapshots.vault;
@@ -50,7 +50,7 @@ export function backupFindings({
       findings.push({
         path: `${path}.file`,
         message:
-          "is for a lab: elsewhere synth reads no file, so it writes the same wherever it runs; give the certificate's text as pem",
+          "is for a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
       });
     if (authority && !vault.address.startsWith("https:"))
       findings.push({ path, message: `is given, but vault.address ${vault.address} is not https; remove it` });
@@ -87,7 +87,7 @@ function streamFindings({
   if (SHORTEST_LAG.isLongerThan(maxLag))
     findings.push({
       path: `${AT}.maxLag`,
-      message: `${maxLag} is shorter than ${SHORTEST_LAG}: the stream reports every ${STREAM_REPORT_SECONDS} s, so one late report would be an alert`,
+      message: `${maxLag} is shorter than ${SHORTEST_LAG}: the stream reports every ${STREAM_REPORT_SECONDS} s, so one late report would trigger an alert`,
       example: "2m",
     });
   return findings;
@@ -98,7 +98,7 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
     return [
       {
         path: `${AT}.interval`,
-        message: `${interval} is shorter than ${SHORTEST_INTERVAL}: one backup would not be done when the next begins`,
+        message: `${interval} is shorter than ${SHORTEST_INTERVAL}: backups would overlap`,
         example: "10m",
       },
     ];
@@ -113,14 +113,14 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
     findings.push({
       path: `${AT}.keepLast`,
       message:
-        `is ${keepLast}, which at one every ${interval} reaches back less than a day, where the daily ones begin: ` +
-        `an error noticed in the evening could not be undone to the morning; keep at least ${needed}`,
+        `is ${keepLast}, which at one every ${interval} covers less than a day, after which the daily backups take over: ` +
+        `an error noticed in the evening could not be rolled back to the morning; keep at least ${needed}`,
       example: needed,
     });
   if (interval.plus(STORED_AFTER).isLongerThan(MOST_LOST))
     findings.push({
       path: `${AT}.interval`,
-      message: `${interval}, and up to ${STORED_AFTER} until a run is stored, is more than the ${MOST_LOST} that a loss of the data node may cost`,
+      message: `${interval} plus up to ${STORED_AFTER} to store a run exceeds the RPO of ${MOST_LOST} for losing the data node`,
       example: "10m",
     });
   const run = interval.isLongerThan(RUN) ? interval : RUN;
@@ -128,7 +128,7 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
   if (soonest.isLongerThan(lateAfter))
     findings.push({
       path: `${AT}.lateAfter`,
-      message: `${lateAfter} is shorter than twice the interval ${interval} and ${run} for a run: one failed run, made good by the next, would be an alert`,
+      message: `${lateAfter} is shorter than twice the interval ${interval} plus ${run} for a run: a single failed run would trigger an alert`,
       example: soonest.toString(),
     });
   return findings;

@@ -50,7 +50,7 @@ export const sshSchema = z.strictObject({
       .string()
       .regex(
         /^(ssh-ed25519|ecdsa-sha2-nistp256|ssh-rsa) [A-Za-z0-9+/=]+$/,
-        "must be a public host key as /etc/ssh/ssh_host_ecdsa_key.pub has it, without comment (a node without that file: ssh_host_ed25519_key.pub)",
+        "must be a public host key as in /etc/ssh/ssh_host_ecdsa_key.pub (or ssh_host_ed25519_key.pub if that file is missing), without the comment",
       ),
     "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBDs1vxozWQj1xFoJ/gwe2FX+VYGfEgpj4iCbbO2h/pCYfFY2hiVYyIpWVFMzv9MkvVawV8bGK0UX/5v1Mym8Aiw=",
   ).optional(),

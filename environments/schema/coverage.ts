@@ -6,9 +6,7 @@ import { duration, withExample } from "./fields";
 /** An interval of candles as the app and the exchange write it. */
 const interval = (example: string) =>
   withExample(
-    z
-      .string()
-      .regex(/^[1-9]\d?[mhdwM]$/, 'must be an interval of candles: a number and m, h, d, w or M, for example "1m"'),
+    z.string().regex(/^[1-9]\d?[mhdwM]$/, 'must be a candle interval: a number and m, h, d, w or M, for example "1m"'),
     example,
   );
 

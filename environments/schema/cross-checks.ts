@@ -74,7 +74,7 @@ const CHECKS: readonly CrossCheck[] = [
         if (before.some((other) => other.name === node.name))
           findings.push({
             path: `${node.at}.name`,
-            message: `"${node.name}" is the name of another node too; names are identities`,
+            message: `"${node.name}" is also the name of another node; node names must be unique`,
             example: `server-${i + 1}`,
           });
         if (node.address && before.some((other) => other.address === node.address))
@@ -101,8 +101,7 @@ const CHECKS: readonly CrossCheck[] = [
               : [
                   {
                     path: `${at}.ssh.hostKey`,
-                    message:
-                      "is missing: any machine that answers there would be taken for the machine; give its public host key",
+                    message: "is missing: any machine at that address would be trusted; set its public host key",
                     example: "ecdsa-sha2-nistp256 AAAA…",
                   },
                 ],
@@ -115,7 +114,7 @@ const CHECKS: readonly CrossCheck[] = [
       const say = (path: string, message: string) => [{ path, message, example: false }];
       return [
         ...(protect
-          ? say("protect", "is true in a lab: `gvfx lab down` could not destroy what it made; set it to false")
+          ? say("protect", "is true in a lab: `gvfx lab down` could not destroy its resources; set it to false")
           : []),
         ...(vultr.enabled
           ? say("vultr.enabled", "is true in a lab, whose witness is a container; set it to false, with the reason")
@@ -123,7 +122,7 @@ const CHECKS: readonly CrossCheck[] = [
         ...(tailnet.enabled && !lab.tailnet
           ? say(
               "tailnet.enabled",
-              "is true in a lab, whose network is the container engine's; set it to false, with the reason, or give the lab a tailnet (lab.tailnet)",
+              "is true in a lab, which uses a Docker network; set it to false, with the reason, or give the lab a tailnet (lab.tailnet)",
             )
           : []),
         ...(inTailnet(lab.network.subnet) === (lab.tailnet === undefined)
@@ -132,7 +131,7 @@ const CHECKS: readonly CrossCheck[] = [
               {
                 path: "lab.network.subnet",
                 message: lab.tailnet
-                  ? "is inside 100.64.0.0/10, which is the lab's tailnet's: tailscaled drops that range on any other network"
+                  ? "is inside 100.64.0.0/10, which the lab's tailnet uses: tailscaled drops that range on any other network"
                   : "must be inside 100.64.0.0/10, so every rule about tailnet addresses holds",
                 example: lab.tailnet ? "198.18.127.0/24" : "100.127.0.0/24",
               },
@@ -147,20 +146,19 @@ const CHECKS: readonly CrossCheck[] = [
       if (!vultr.enabled && !witness.tailnetAddress)
         findings.push({
           path: "witness.tailnetAddress",
-          message:
-            "is missing, and Vultr is not asked to make the machine: give the address of the machine that exists",
+          message: "is missing, and Vultr does not create the witness: set the existing machine's address",
           example: "100.64.0.13",
         });
       if (!vultr.enabled && !witness.ssh.hostKey && !lab)
         findings.push({
           path: "witness.ssh.hostKey",
-          message: "is missing, and Vultr is not asked to make the machine: give its public host key",
+          message: "is missing, and Vultr does not create the witness: set its public host key",
           example: "ssh-ed25519 AAAA…",
         });
       if (vultr.enabled && witness.tailnetAddress)
         findings.push({
           path: "witness.tailnetAddress",
-          message: "is set although Vultr makes the machine: its address is read back from the tailnet; remove it",
+          message: "is set although Vultr creates the witness: its address is read back from the tailnet; remove it",
         });
       if (vultr.enabled && witness.tailnetName)
         findings.push({
@@ -171,7 +169,7 @@ const CHECKS: readonly CrossCheck[] = [
       if (vultr.enabled && witness.ssh.hostKey)
         findings.push({
           path: "witness.ssh.hostKey",
-          message: "is set although Vultr makes the machine: its host key is made with it; remove it",
+          message: "is set although Vultr creates the witness: its host key is generated with it; remove it",
         });
       return findings;
     },
@@ -184,7 +182,7 @@ const CHECKS: readonly CrossCheck[] = [
             {
               path: "tailnet.enabled",
               message:
-                "is false while Vultr makes the witness: it could never join; enable the tailnet, or disable vultr",
+                "is false while Vultr creates the witness: it could never join; enable the tailnet, or disable vultr",
               example: true,
             },
           ]
@@ -208,12 +206,12 @@ const CHECKS: readonly CrossCheck[] = [
     check: ({ egress, tailnet }) => {
       const others = egress?.exitNodes?.filter((exit) => exit !== "witness") ?? [];
       if (egress?.exitNodes && !tailnet.enabled)
-        return [{ path: "egress.exitNodes", message: "names exit nodes, and there is no tailnet: remove it" }];
+        return [{ path: "egress.exitNodes", message: "lists exit nodes, but the tailnet is disabled: remove it" }];
       return others.length > 0 && tailnet.enabled && !tailnet.exitNodeTag
         ? [
             {
               path: "tailnet.exitNodeTag",
-              message: `is missing: without the tag of ${others.join(" and ")} no rule lets the nodes leave by it`,
+              message: `is missing: without the tag of ${others.join(" and ")} no rule allows egress through it`,
               example: "tag:exit-frankfurt",
             },
           ]
@@ -247,7 +245,7 @@ const CHECKS: readonly CrossCheck[] = [
         : [
             {
               path: "rlServiceNode",
-              message: `"${node}" is not an app node; nothing runs elsewhere than on ${nodes.map(({ name }) => name).join(", ")}`,
+              message: `"${node}" is not an app node; jobs run only on ${nodes.map(({ name }) => name).join(", ")}`,
               example: nodes[0].name,
             },
           ],
@@ -261,7 +259,7 @@ const CHECKS: readonly CrossCheck[] = [
         return [
           {
             path: "legacy.host.node",
-            message: `"${host.node}" is not an app node; leave it out when legacy has its own machine`,
+            message: `"${host.node}" is not an app node; omit it if legacy has its own machine`,
             example: nodes[0].name,
           },
         ];
@@ -289,7 +287,7 @@ const CHECKS: readonly CrossCheck[] = [
                     path: `legacy.ports.${name}`,
                     message:
                       `${number} is the platform's port of ${taken} on the same address: ` +
-                      `the gateway could not bind, or would forward to itself; move the legacy process to another port first, then say so here`,
+                      `the gateway could not bind, or would forward to itself; move the legacy process to another port first, then set it here`,
                     example: number + 10_000,
                   },
                 ]
@@ -309,7 +307,7 @@ const CHECKS: readonly CrossCheck[] = [
           ? [
               {
                 path,
-                message: `${number} is the port of ${other} too; one address serves a port once`,
+                message: `${number} is also the port of ${other}; ports must be unique`,
                 example: number + 10_000,
               },
             ]
@@ -368,7 +366,7 @@ const CHECKS: readonly CrossCheck[] = [
       if (!nomad.caValidity.isLongerThan(nomad.certificateValidity))
         findings.push({
           path: "nomad.caValidity",
-          message: `${nomad.caValidity} is not longer than certificateValidity ${nomad.certificateValidity}: certificates would outlive their authority`,
+          message: `${nomad.caValidity} is not longer than certificateValidity ${nomad.certificateValidity}: certificates would outlive their CA`,
           example: "3650d",
         });
       return findings;
@@ -386,7 +384,7 @@ const CHECKS: readonly CrossCheck[] = [
           {
             path: `${path}.file`,
             message:
-              "is for a lab: elsewhere synth reads no file, so it writes the same wherever it runs; give the certificate's text as pem",
+              "is for a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
           },
         ];
       if (fallback.authority || !consul.address.startsWith("https:")) return [];
@@ -394,8 +392,8 @@ const CHECKS: readonly CrossCheck[] = [
         {
           path,
           message:
-            `is missing: Consul's servers speak https, and the worker could not tell them from anybody else; ` +
-            `give the certificate that ${consul.caFile} holds on the nodes (consul.caFile)`,
+            `is missing: the Consul servers use HTTPS, and the worker could not verify their certificates; ` +
+            `set the CA certificate from ${consul.caFile} on the nodes (consul.caFile)`,
           example: { pem: "-----BEGIN CERTIFICATE-----\nMIIB…\n-----END CERTIFICATE-----\n" },
         },
       ];
@@ -409,7 +407,7 @@ const CHECKS: readonly CrossCheck[] = [
         : [
             {
               path: "rollout.healthyDeadline",
-              message: `${rollout.healthyDeadline} is not longer than ${SHORTEST_HEALTHY_DEADLINE}: an allocation has to stay healthy for ten seconds, and start before`,
+              message: `${rollout.healthyDeadline} is not longer than ${SHORTEST_HEALTHY_DEADLINE}: an allocation must start and then stay healthy for ten seconds`,
               example: "5m",
             },
           ],

@@ -12,14 +12,14 @@ export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "da
     findings.push({
       path: "dataMove.app.from",
       message:
-        "is \"folder\" outside a lab: the platform's Convex would get this repository's stand-ins for the app's functions; name the app's repository and the commit that runs on the legacy host",
+        "is \"folder\" outside a lab: the platform's Convex would get this repository's doubles of the app's functions; name the app's repository and the commit that runs on the legacy host",
       example: "repository",
     });
   const needed = lease.stopGrace.plus(AFTER_GRACE);
   if (needed.isLongerThan(dataMove.stopGrace))
     findings.push({
       path: "dataMove.stopGrace",
-      message: `${dataMove.stopGrace} is shorter than what a worker below its lease may take to end (lease.stopGrace ${lease.stopGrace} and ${AFTER_GRACE} for its last requests): it would be killed, and the lease be free only after its TTL and lock-delay`,
+      message: `${dataMove.stopGrace} is shorter than the time that a worker under the lease may need to exit (lease.stopGrace ${lease.stopGrace} and ${AFTER_GRACE} for its last requests): it would be killed, and the lease would be free only after its TTL and lock-delay`,
       example: "40s",
     });
   return findings;

@@ -23,7 +23,7 @@ export const dataMoveSchema = z.strictObject({
         repository: nonEmpty("git@git.example.com:trading/tv-goldviewfx.git"),
         /** Full id of the commit that runs on the legacy host. */
         revision: withExample(
-          z.string().regex(/^[0-9a-f]{40}$/, "must be a whole commit id, 40 lower-case hex digits"),
+          z.string().regex(/^[0-9a-f]{40}$/, "must be a full commit id, 40 lower-case hex digits"),
           "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
         ),
       }),

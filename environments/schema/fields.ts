@@ -87,7 +87,7 @@ export const encryptedUrl = (example: string) =>
       .url({ protocol: /^https?$/ })
       .refine(
         (text) => text.startsWith("https:") || !URL.canParse(text) || inTailnet(new URL(text).hostname),
-        "must be https, or http to a tailnet address: what is sent there carries a token",
+        "must be https, or http to a tailnet address: requests to it carry a token",
       ),
     example,
   );

@@ -21,7 +21,7 @@ export const hostName = (example: string) =>
         addIssue({
           code: "custom",
           message:
-            `must be the name of a host alone, without https:// or a path: Terraform refuses ${JSON.stringify(text)}.\n` +
+            `must be a host name only, without https:// or a path: Terraform refuses ${JSON.stringify(text)}.\n` +
             `      Fix: hostname: ${JSON.stringify(hostIn(text) ?? example)}`,
         });
     }),

@@ -13,7 +13,7 @@ export function existingAgentFindings({ nodes, witness, consul }: Machines & Pic
       : [
           {
             path: `consul.existingAgents[${i}]`,
-            message: `"${name}" is none of the existing machines (${names.join(", ")}), so foundation would install its own agent where you meant to keep yours`,
+            message: `"${name}" is not one of the existing machines (${names.join(", ")}), so foundation would install its own agent where you meant to keep yours`,
             example: names[0],
           },
         ],

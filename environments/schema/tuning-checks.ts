@@ -53,7 +53,7 @@ function tuningErrors(service: AppService, key: string, value: string): string |
   if (PLATFORM_KEYS[service].includes(key))
     return "is set by the platform from other fields of the environment; remove it";
   if (service !== "worker" && WORKER_ONLY_KEYS.has(key))
-    return "may be given to the worker only: a second process with it would run the same scheduler twice; move it to tuning.worker";
+    return "is for the worker only: a second process with it would run the same scheduler twice; move it to tuning.worker";
   return valueError(entry, value);
 }
 
@@ -67,7 +67,7 @@ export function learningFindings({ markets, tuning }: Pick<Environment, "markets
       : [
           {
             path: `tuning.${section}.${LEARNING_PAIR}`,
-            message: `is "${pair}", which is none of the pairs that are ingested, and with that the app does not start`,
+            message: `is "${pair}", which is not an ingested pair, so the app would not start`,
             example: ingested[0],
           },
         ];
@@ -84,7 +84,7 @@ export function storeFindings({ tuning: { api, worker } }: Pick<Environment, "tu
             path: `tuning.${api[key] === undefined ? "api" : "worker"}.${key}`,
             message:
               `is ${inPostgres(api, key) ? "on for the API and off for the worker" : "off for the API and on for the worker"}: ` +
-              `the one would look for data where the other puts none; set both, or neither (then it is on)`,
+              `they would use different stores; set both, or neither (then it is on)`,
             example: (api[key] ?? worker[key])!,
           },
         ],
