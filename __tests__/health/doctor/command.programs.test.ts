@@ -224,7 +224,7 @@ describe("everything as the environment says", () => {
       expect(from).toBeGreaterThan(0);
       expect(lines.slice(from).find((line) => line.startsWith("  ✓ pass") && line.includes(title))).toBeDefined();
     }
-    expect(text).not.toContain("mend:");
+    expect(text).not.toContain("Fix:");
     for (const secret of PLANTED) expect(text).not.toContain(secret);
     expect(text).toContain("getent hosts http.nomad.service.consul");
     expect(status).toBe(0);

@@ -62,8 +62,8 @@ test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
   ["a client with another tag", "client-tag", (s) => (s.clientTags = ["tag:ci"]), /does not have tag:automation/],
   ["a node's tag of another owner", "client-tag", (s) => (s.devices[0].tags = ["tag:media"]), /not own tag:media/],
   ["a tagged laptop", "legacy.tag", (s) => (s.devices[3].tags = ["tag:media"]), /no user identity/],
-  ["a laptop whose key expires soon", "legacy.key", (s) => (s.devices[3].expires = inDays(3)), /ends/],
-  ["a node whose key has expired", "witness.key", (s) => (s.devices[2].expires = inDays(-1)), /ends/],
+  ["a laptop whose key expires soon", "legacy.key", (s) => (s.devices[3].expires = inDays(3)), /expires/],
+  ["a node whose key has expired", "witness.key", (s) => (s.devices[2].expires = inDays(-1)), /expires/],
   ["the default policy", "policy", (s) => (s.policy = { ACLs: [{ Src: ["*"], Dst: ["*:*"] }] }), /every device/],
 ])("%s fails", async (_what, id, plant, detail) => {
   plant(state);

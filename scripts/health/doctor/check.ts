@@ -27,4 +27,4 @@ export interface NotChecked {
 }
 
 /** The fix for anything that only root can see on a node. */
-export const GRANT_SUDO = "Give the login sudo without a password (see the check login)";
+export const GRANT_SUDO = "Give the SSH user passwordless sudo (see the login check)";

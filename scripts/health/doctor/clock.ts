@@ -17,13 +17,13 @@ export function clockOutcome(
   const away = Math.abs(offset.milliseconds);
   const seen =
     away <= offset.uncertainty
-      ? `agrees with this machine, to ${milliseconds(offset.uncertainty)}`
-      : `${milliseconds(away)} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (to ${milliseconds(offset.uncertainty)})`;
+      ? `matches this machine within ${milliseconds(offset.uncertainty)}`
+      : `${milliseconds(away)} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${milliseconds(offset.uncertainty)})`;
   if (away - offset.uncertainty > limit.milliseconds) return fail(`${seen}, more than ${limit}: ${consequence}`, mend);
   if (away + offset.uncertainty > limit.milliseconds)
     return inconclusive(
       `${seen}: too coarse to tell whether it is within ${limit}`,
-      `Run gvfx doctor again from a quicker line; ${mend}`,
+      `Run gvfx doctor again over a faster connection; ${mend}`,
     );
   return pass(seen);
 }

@@ -67,8 +67,8 @@ function unfilled(env: Environment, values: ReturnType<typeof documentationValue
     needs: [],
     run: async () =>
       fail(
-        `still the worked example's: ${value.split("\n")[0].replace(/^(.{60}).+$/, "$1…")}`,
-        `fill in yours in ${file} (README, "Your own platform"); until then nothing else is asked`,
+        `still a placeholder: ${value.split("\n")[0].replace(/^(.{60}).+$/, "$1…")}`,
+        `fill in yours in ${file} (README, "Your own platform"); until then no other check runs`,
       ),
   }));
 }
@@ -83,9 +83,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
     limit = RUN_LIMIT,
   } = io;
   return declareExitCodes(new Command("doctor"), { onError: EXIT.failed })
-    .description(
-      "check, before foundation is deployed, that nodes, Consul, Vault, registry and tailnet answer as the environment says",
-    )
+    .description("check nodes, Consul, Vault, registry and tailnet before a deploy, and print fixes")
     .option("--json", "print the results as JSON", false)
     .addHelpText("after", HELP)
     .action(
@@ -130,4 +128,4 @@ Reads these environment variables. Checks that need a missing one are inconclusi
 Nodes are reached by ssh with your own keys and agent. On each node, a file of 400 KiB
 is written and removed to time the disk; nothing else is changed.
 
-Exit status: 0 when all passed, 1 when any failed, 3 when none failed but some are inconclusive.`;
+Exit status: 0 all passed, 1 any failed, 3 inconclusive.`;

@@ -27,7 +27,7 @@ export function notChecked(env: Environment): NotChecked[] {
       : [
           {
             title: `UDP ${CLUSTER_PORTS.consulSerfLan} between the nodes and Consul's servers`,
-            why: "nothing answers there before an agent with the gossip key asks",
+            why: "only an agent with the gossip key gets a response",
             how: `after the first deploy, on a node: consul members shows each node as alive, and consul rtt gives times`,
           },
         ]),
@@ -35,8 +35,8 @@ export function notChecked(env: Environment): NotChecked[] {
       ? []
       : [
           {
-            title: "the legacy host: its room for the data move, its processes, its Convex",
-            why: "the move looks at them itself, once there is a platform to move to",
+            title: "the legacy host: its disk space for the data move, its processes, its Convex",
+            why: "the data move checks them once the platform is deployed",
             how: `after the deploy, days before the move: ${gvfxFor(environment)} data move --dry-run`,
           },
         ]),
@@ -44,18 +44,18 @@ export function notChecked(env: Environment): NotChecked[] {
       ? [
           {
             title: "the witness",
-            why: "Vultr makes it in the first deploy",
+            why: "Vultr creates it in the first deploy",
             how: "gvfx doctor sees it in the tailnet afterwards",
           },
         ]
-      : [{ title: "Vultr", why: `the environment does not use it (${vultr.reason})`, how: "nothing to look at" }]),
+      : [{ title: "Vultr", why: `the environment does not use it (${vultr.reason})`, how: "nothing to check" }]),
     ...(tailnet.enabled
       ? []
       : [
           {
             title: "devices, key expiry and policy of a tailnet",
             why: `the environment has none (${tailnet.reason})`,
-            how: "nothing to look at",
+            how: "nothing to check",
           },
         ]),
   ];

@@ -14,7 +14,10 @@ export function textReport(environment: string, results: readonly Result[], notC
   const width = Math.max(0, ...results.map(({ check }) => check.title.length));
   const byTarget = groupBy(results, ({ check }) => check.target);
   const lines = [...byTarget].flatMap(([target, own]) => ["", target, ...targetLines(own, width)]);
-  const rest = notChecked.flatMap(({ title, why, how }) => [`  – not checked  ${title}: ${why}`, `      look: ${how}`]);
+  const rest = notChecked.flatMap(({ title, why, how }) => [
+    `  – not checked  ${title}: ${why}`,
+    `      Check: ${how}`,
+  ]);
   return [
     `gvfx doctor: environment ${environment}`,
     ...lines,
@@ -40,15 +43,15 @@ function targetLines(results: readonly Result[], width: number): string[] {
 /** Lines after the first are commands. They are not indented, so a here-document can be pasted. */
 function formatFix(fix: string): string {
   const [first, ...commands] = fix.split("\n");
-  return [`      mend: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");
+  return [`      Fix: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");
 }
 
 function summary(results: readonly Result[]): string {
   const { pass, fail, inconclusive } = counts(results);
   const next = {
-    pass: "everything answers as the environment says",
-    fail: "mend what failed before foundation is deployed",
-    inconclusive: "nothing failed, but not everything was seen",
+    pass: "everything matches the environment",
+    fail: "fix the failures before you deploy foundation",
+    inconclusive: "nothing failed, but some checks could not run",
   }[verdictOf(results)];
   return `${results.length} checks: ${pass} passed, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
 }

@@ -37,7 +37,7 @@ export async function runChecks(
         outcome:
           outcome === "ended"
             ? inconclusive(
-                `no answer before the end of this run (${check.needs.join(", ") || "this machine"})`,
+                `no response before the deadline (${check.needs.join(", ") || "this machine"})`,
                 "Run gvfx doctor again",
               )
             : outcome,
@@ -55,8 +55,8 @@ async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome>
     const [problem, fix] = error instanceof ProblemError ? error.message.split(/\s+Fix: /) : [];
     if (fix) return inconclusive(`not checked: ${problem}`, fix);
     return inconclusive(
-      `could not be judged: ${errorMessage(error)}`,
-      "Look at it by hand; this is a fault of gvfx doctor",
+      `could not be evaluated: ${errorMessage(error)}`,
+      "Check it manually; this is a bug in gvfx doctor",
     );
   }
 }

@@ -17,14 +17,14 @@ async function run({ env, sshTarget, programOptions }: DoctorContext): Promise<O
   const targets = new Map(probedNodes(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
     return fail(
-      "the witness is one of the servers to adopt, and cannot be logged in to",
+      "the witness is one of the servers to adopt, and has no SSH settings",
       "Set witness.tailnetAddress and witness.ssh.hostKey in the environment file",
     );
   try {
     return adoptionOutcome(await planAdoption(env, (name) => targets.get(name)!, programOptions));
   } catch (error) {
     if (!(error instanceof SshFailure)) throw error;
-    return inconclusive(`not checked: ${error.message}`, "First let every node answer SSH");
+    return inconclusive(`not checked: ${error.message}`, "Restore SSH access to every node first");
   }
 }
 

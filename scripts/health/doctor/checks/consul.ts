@@ -32,7 +32,7 @@ export function consulChecks(env: Environment): Check[] {
     needs: [address, ...(needsToken ? [TOKEN] : [])],
     run: async (context) => {
       if (needsToken && !context.credentials.consulToken)
-        return inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN);
+        return inconclusive(`not checked: ${TOKEN} is not set`, GIVE_TOKEN);
       if (id !== "answers") return checkService(service(context), () => run(context), "consul.answers");
       const outcome = await checkService(service(context), () => run(context));
       // By default an agent listens on loopback only.
@@ -42,7 +42,7 @@ export function consulChecks(env: Environment): Check[] {
     },
   });
   return [
-    check("answers", "answers, with a leader", false, answers),
+    check("answers", "reachable, with a leader", false, answers),
     check("datacenter", "datacenter", false, datacenter),
     check("clock", "clock", false, async (context) =>
       clockOutcome(
@@ -53,9 +53,9 @@ export function consulChecks(env: Environment): Check[] {
       ),
     ),
     check("acls", "ACLs are on", false, acls),
-    check("default-deny", "nothing without a token", false, defaultDeny),
-    check("token", "token of the deploy", true, token),
-    check("servers", "servers are those of the environment, and healthy", true, async (context) =>
+    check("default-deny", "anonymous access denied", false, defaultDeny),
+    check("token", "deploy token", true, token),
+    check("servers", "expected servers are healthy", true, async (context) =>
       withServers(context, (servers) => serversOutcome(env, servers)),
     ),
     check("versions", "versions", true, async (context) =>
@@ -123,7 +123,7 @@ async function answers({ consul, env }: DoctorContext): Promise<Outcome> {
   const { leader } = await consul.leader();
   return leader === ""
     ? fail(
-        "answers, but its servers have no leader",
+        "responds, but its servers have no leader",
         "On a Consul server: consul operator raft list-peers; journalctl -u consul -n 50",
       )
     : pass(`${env.consul.address}, leader ${leader}`);
@@ -136,7 +136,7 @@ async function datacenter({ consul, env }: DoctorContext): Promise<Outcome> {
     ? pass(wanted)
     : fail(
         `there is ${known.join(", ") || "none"}, not ${wanted}`,
-        "Correct consul.datacenter in the environment file: agents of another datacenter are not let in",
+        "Correct consul.datacenter in the environment file: agents of another datacenter cannot join",
       );
 }
 
@@ -154,35 +154,38 @@ async function acls({ consul, env }: DoctorContext): Promise<Outcome> {
 }
 
 async function defaultDeny({ consul, env }: DoctorContext): Promise<Outcome> {
-  if (!(await consul.aclsEnabled())) return fail("ACLs are off, so everything is allowed", "Mend consul.acls first");
+  if (!(await consul.aclsEnabled())) return fail("ACLs are off, so everything is allowed", "Fix consul.acls first");
   const { workerLease } = kvPaths(env.nomad.namespace);
   return (await consul.anonymousMayRead(workerLease))
     ? fail(
         `${workerLease} can be read without a token`,
         'On each Consul server set acl { default_policy = "deny" } and restart it; ' +
-          "take rights to keys away from the anonymous token: consul acl token read -accessor-id 00000000-0000-0000-0000-000000000002",
+          "revoke the anonymous token's key permissions: consul acl token read -accessor-id 00000000-0000-0000-0000-000000000002",
       )
     : pass(`${workerLease} is refused without a token`);
 }
 
 async function token({ consul }: DoctorContext): Promise<Outcome> {
   if (!(await consul.aclsEnabled()))
-    return inconclusive("not looked at: without ACLs there are no tokens", "Mend consul.acls first");
+    return inconclusive("not checked: without ACLs there are no tokens", "Fix consul.acls first");
   const own = await consul.ownToken();
   if (!own) return fail("Consul does not know the token", GIVE_TOKEN);
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
   if (left !== undefined && left < MIN_TOKEN_LIFE.milliseconds)
-    return fail(`ends at ${own.expires?.toISOString()}, sooner than a first deploy (${MIN_TOKEN_LIFE})`, GIVE_TOKEN);
+    return fail(
+      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_TOKEN_LIFE})`,
+      GIVE_TOKEN,
+    );
   const mayWrite =
     (await consul.isAuthorized("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
   if (mayWrite === undefined)
     return inconclusive(
-      "accepted; whether it may write ACLs could not be seen",
-      `See that it may: consul acl token read -self; foundation needs ${NEEDED}`,
+      "accepted; whether it may write ACLs could not be determined",
+      `Check its permissions: consul acl token read -self; foundation needs ${NEEDED}`,
     );
   return mayWrite
     ? pass("accepted, may write ACLs")
-    : fail("may not write ACLs, which foundation does (policies, roles, the login of workloads)", GIVE_TOKEN);
+    : fail("may not write ACLs, which foundation does (policies, roles, the workload auth method)", GIVE_TOKEN);
 }
 
 async function withServers(
@@ -203,7 +206,7 @@ export function serversOutcome({ consul }: Pick<Environment, "consul">, servers:
     );
   if (unhealthy.length > 0)
     return fail(
-      `not healthy: ${unhealthy.map((s) => `${s.name} (${s.address})`).join(", ")}`,
+      `unhealthy: ${unhealthy.map((s) => `${s.name} (${s.address})`).join(", ")}`,
       "On each of them: systemctl status consul; journalctl -u consul -n 50",
     );
   return pass(servers.map((server) => `${server.name} ${server.address}`).join(", "));

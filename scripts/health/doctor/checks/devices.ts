@@ -86,7 +86,7 @@ export function deviceOutcome(expected: ExpectedDevice, devices: readonly Tailne
 export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
   const found = find(expected, devices);
   const ending = found.flatMap(({ device }) =>
-    device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "a time that is not known"}`] : [],
+    device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "an unknown time"}`] : [],
   );
   const [{ device }] = found;
   if (device && ending.length > 0) {
@@ -97,12 +97,12 @@ export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDe
   }
   if (ending.length > 0)
     return fail(
-      `ends: ${ending.join(", ")}; the machine would then drop out`,
+      `expires: ${ending.join(", ")}; the machine would then leave the tailnet`,
       "In the admin console (Machines), for each: … > Disable key expiry",
     );
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   return absent.length > 0
-    ? fail(`no device of the tailnet has ${absent.join(", ")}`, `Mend tailnet.${expected.id}.device first`)
+    ? fail(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`)
     : pass("does not expire");
 }
 
@@ -115,7 +115,7 @@ export function tagOutcome(
   const found = find(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   if (absent.length > 0)
-    return fail(`no device of the tailnet has ${absent.join(", ")}`, `Mend tailnet.${expected.id}.device first`);
+    return fail(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`);
   if (expected.personal) {
     const tags = found[0].device?.tags ?? [];
     return tags.length === 0

@@ -40,7 +40,7 @@ function roomChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy
     {
       id: "here.room",
       target: "this machine",
-      title: "room for the exports of the data move",
+      title: "disk space for the data move",
       needs: [],
       async run() {
         const { bavail, bsize } = await statfs(".");
@@ -49,7 +49,7 @@ function roomChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy
           ? pass(free)
           : fail(
               `${free}, and ${dataMove.room.toString()} are needed (dataMove.room)`,
-              "Make room here, or run gvfx from a machine that has it; lower dataMove.room when the data is known to be smaller",
+              "Free up space, or use a machine that has enough; lower dataMove.room when the data is known to be smaller",
             );
       },
     },

@@ -71,7 +71,7 @@ export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: 
   const endpoints = ["127.0.0.1", node.address].map((host) => `${host}:${CLUSTER_PORTS.dns}`);
   const problems = endpoints.flatMap((endpoint) => {
     const header = agent.dnsAnswers.get(endpoint) ?? [];
-    if (header.length < 8) return [`does not answer on ${endpoint}`];
+    if (header.length < 8) return [`does not respond on ${endpoint}`];
     return header[6] * 256 + header[7] > 0 ? [] : [`has no address for ${name} on ${endpoint}`];
   });
   return problems.length === 0

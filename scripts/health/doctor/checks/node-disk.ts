@@ -57,7 +57,7 @@ export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFact
             `${gibibytes(disk.freeBytes)} free for ${paths.join(", ")}, which need ${gibibytes(needed.bytes)} (${disk.filesystem})`,
         )
         .join("; "),
-      `On ${node.name}: df -h; docker system df; free space, or mount a disk of its own at the path`,
+      `On ${node.name}: df -h; docker system df; free space, or mount a dedicated disk at the path`,
     );
   }
   if (fewInodes.length > 0)
@@ -68,7 +68,7 @@ export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFact
             `only ${Math.floor((disk.freeInodes ?? 0) * 100)} % of the inodes for ${paths.join(", ")} are free`,
         )
         .join("; "),
-      `On ${node.name}: df -i; remove what has many small files`,
+      `On ${node.name}: df -i; remove directories with many small files`,
     );
   if (unseen.length > 0)
     return inconclusive(
@@ -93,7 +93,7 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Durat
     p99: seconds.length > 0 ? percentile(seconds, 99) * 1_000 : undefined,
   }));
   const unmeasured = timed.filter(({ samples }) => samples === 0).map(({ folder }) => folder);
-  if (unmeasured.length > 0) return inconclusive(`no write could be made in ${unmeasured.join(", ")}`, GRANT_SUDO);
+  if (unmeasured.length > 0) return inconclusive(`could not write to ${unmeasured.join(", ")}`, GRANT_SUDO);
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
@@ -101,22 +101,22 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Durat
   if (slow.length === 0) return pass(words);
   return fail(
     `${words}: more than ${limit}, so Nomad's servers would lose their leader under load`,
-    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on an SSD or NVMe disk of its own; iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency`,
+    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on a dedicated SSD or NVMe disk; iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency`,
   );
 }
 
 export function volumesOutcome(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
   const facts = files.get(root);
-  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be looked at`, GRANT_SUDO);
+  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO);
   if (facts.state === "absent")
     return fail(
-      `${root} is not there: ${node.holdsData ? "Postgres and MinIO keep everything" : "backups are kept"} below it`,
+      `${root} does not exist: ${node.holdsData ? "Postgres and MinIO keep everything" : "backups are kept"} below it`,
       `On ${node.name}: mount the disk there (/etc/fstab), or: sudo install -d -m 0755 ${root}`,
     );
   return facts.isFolder
     ? pass(root)
     : fail(
-        `${root} is no folder`,
+        `${root} is not a folder`,
         `On ${node.name}: ls -ld ${root}; correct nodes[].volumesRoot in the environment file`,
       );
 }

@@ -14,8 +14,8 @@ const GOSSIP_KEY_BYTES = [16, 24, 32];
 
 /** A file that holds a secret is for root alone. */
 export function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
-  if (facts.state === "absent") return fail(`${path} is not there`, mendAbsent);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+  if (facts.state === "absent") return fail(`${path} does not exist`, mendAbsent);
   if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
   if ((facts.mode & OTHERS) !== 0)
     return fail(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
@@ -44,10 +44,10 @@ export function gossipKeyOutcome(
 
 /** @param whose certificates the authority signed, for sentences */
 export function authorityOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
-  const mend = `Copy the authority (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
+  const mend = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
-  if (facts.state === "absent") return fail(`${path} is not there`, mend);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+  if (facts.state === "absent") return fail(`${path} does not exist`, mend);
   return certificateOutcome(path, certificates.get(path) ?? [], mend);
 }
 
@@ -62,7 +62,7 @@ export function certificateOutcome(
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
   const until = new Date(lasts).toISOString().slice(0, 10);
   return lasts - now.getTime() < MIN_AUTHORITY_LIFE.milliseconds
-    ? fail(`${path} ends on ${until}`, `Renew the authority, then: ${mend}`)
+    ? fail(`${path} expires on ${until}`, `Renew the CA, then: ${mend}`)
     : pass(`${path}, until ${until}`);
 }
 
@@ -74,14 +74,14 @@ export function agentCertificateOutcome(
 ): Outcome {
   const path = nomadPaths({ nomad }).certificate;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be looked at`, GRANT_SUDO);
-  if (facts.state === "absent") return pass("none yet: foundation makes it");
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+  if (facts.state === "absent") return pass("none yet: foundation creates it");
   const [certificate] = certificates.get(path) ?? [];
-  const mend = `Deploy foundation, which renews it, one node after the other: ${gvfxFor(name)} deploy foundation`;
+  const mend = `Deploy foundation, which renews it, one node at a time: ${gvfxFor(name)} deploy foundation`;
   if (!certificate) return fail(`${path} holds no certificate, so the agent would not start again`, mend);
   const ends = Date.parse(certificate.validTo);
   const until = new Date(ends).toISOString().slice(0, 10);
   return ends - now.getTime() < nomad.certificateRenewal.milliseconds
-    ? fail(`ends on ${until}: without a deploy until then the servers would refuse each other`, mend)
+    ? fail(`expires on ${until}: without a deploy before then, the servers will reject each other`, mend)
     : pass(`until ${until}`);
 }

@@ -7,7 +7,7 @@ import { requiredEndpoints, UNREAL_NAME, type ProbedNode } from "../probe/plan";
 export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeFacts): Outcome {
   if (!addresses.includes(node.address)) {
     return addresses.length === 0
-      ? inconclusive("the node's addresses could not be seen", `On ${node.name}: apt-get install -y iproute2`)
+      ? inconclusive("the node's addresses could not be determined", `On ${node.name}: apt-get install -y iproute2`)
       : fail(
           `has ${addresses.filter((a) => !a.startsWith("127.")).join(", ")}, not ${node.address}`,
           `On ${node.name}: tailscale up; tailscale ip -4. If it has another address, correct the environment file`,
@@ -30,7 +30,7 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFa
       `On ${node.name}: curl -fsSL https://tailscale.com/install.sh | sh; tailscale up`,
     );
   if (!tailscale.self)
-    return fail("Tailscale does not answer", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
+    return fail("Tailscale does not respond", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
   const { keyExpiry, online } = tailscale.self;
   if (!online) return fail("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
   // Foundation manages the devices whose names it knows.
@@ -38,7 +38,7 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFa
     return pass(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)
     return fail(
-      `the node's key ends at ${keyExpiry.toISOString()}: it would drop out of the tailnet, and out of the cluster`,
+      `the node's key expires at ${keyExpiry.toISOString()}: it would drop out of the tailnet, and out of the cluster`,
       `In the admin console (Machines): ${node.name} > … > Disable key expiry`,
     );
   return pass(`does not expire (Tailscale ${tailscale.version})`);
@@ -56,9 +56,9 @@ export function reachOutcome(env: Environment, node: ProbedNode, { reach }: Node
   const closed = seen.filter(({ state }) => state !== "open");
   const words = {
     refused: "refuses",
-    silent: "does not answer",
+    silent: "does not respond",
     unresolved: "has a name that does not resolve",
-    unrouted: "is not routed to",
+    unrouted: "has no route",
     other: "cannot be reached",
   } as const;
   const detail = closed
@@ -69,12 +69,12 @@ export function reachOutcome(env: Environment, node: ProbedNode, { reach }: Node
     env.tailnet.enabled && closed.every(({ state, purpose }) => state === "silent" && purpose !== "the registry");
   if (byPolicy)
     return inconclusive(
-      `${detail}: the tailnet's policy may not let it until foundation has been deployed`,
-      `If it has been: on ${node.name}, tailscale ping ${closed[0].at.split(":")[0]}; and see that the service listens on its tailnet address`,
+      `${detail}: the tailnet's policy may block it until foundation has been deployed`,
+      `If it has been: on ${node.name}, tailscale ping ${closed[0].at.split(":")[0]}; and check that the service listens on its tailnet address`,
     );
   return fail(
     detail,
-    "See that each listens on its tailnet address, that no firewall is between, and that the environment file has the right addresses",
+    "Check that each listens on its tailnet address, that no firewall blocks it, and that the environment file has the right addresses",
   );
 }
 
@@ -87,14 +87,14 @@ export function publicAddressOutcome(
   if (publicAddress === undefined)
     return exitNodes
       ? inconclusive(
-          "no exit node answers for it: foundation gives it one",
+          "no exit node responds: foundation configures one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
-      : inconclusive("nobody told it", `On ${node.name}: curl ${askedAt[0]}`);
+      : inconclusive("no address service responded", `On ${node.name}: curl ${askedAt[0]}`);
   return addresses.includes(publicAddress)
     ? pass(publicAddress)
     : fail(
-        `is ${publicAddress}, and the exchange knows the API key by ${addresses.join(" and ")}: no worker would start here`,
+        `is ${publicAddress}, but the exchange's API key allows only ${addresses.join(" and ")}: no worker would start here`,
         "Add it to the key's addresses at the exchange, then to egress.addresses of the environment file",
       );
 }
@@ -105,11 +105,11 @@ const NO_SUCH_NAME = 3;
 /** Once Consul is the node's DNS, every other name goes through these. */
 export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
   if (!recursors)
-    return inconclusive("resolvers could not be asked", `On ${node.name}: apt-get install -y bash coreutils`);
+    return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {
     // Id "gv" of the question, and the bit that marks an answer.
     if (bytes.length < 8 || bytes[0] !== 0x67 || bytes[1] !== 0x76 || (bytes[2] & 0x80) === 0)
-      return [`${address} does not answer`];
+      return [`${address} does not respond`];
     const code = bytes[3] & 0x0f;
     const answers = bytes[6] * 256 + bytes[7];
     if (askedFor === UNREAL_NAME ? code === NO_ERROR || code === NO_SUCH_NAME : code === NO_ERROR && answers > 0)
@@ -119,7 +119,7 @@ export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, ask
   return wrong.length > 0
     ? fail(
         wrong.join("; "),
-        `On ${node.name}: resolvectl query ${askedFor}; put resolvers that answer the nodes into consul.recursors of the environment file`,
+        `On ${node.name}: resolvectl query ${askedFor}; put resolvers that the nodes can reach into consul.recursors of the environment file`,
       )
     : pass([...recursors.keys()].join(", "));
 }

@@ -76,7 +76,8 @@ export function portsOutcome(
   node: ProbedNode,
   { listeners, root, marked, foreign }: NodeFacts,
 ): Outcome {
-  if (!listeners) return inconclusive("what listens could not be seen", `On ${node.name}: apt-get install -y iproute2`);
+  if (!listeners)
+    return inconclusive("listening ports could not be listed", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
   const ours = marked && foreign?.length === 0;
   const uses = portUses(env, node);

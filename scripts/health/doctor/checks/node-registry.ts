@@ -23,7 +23,7 @@ export function registryCredentialsOutcome(
       `On ${node.name}: install ${program} into /usr/local/bin, and configure it for root${otherwise}`,
     );
   };
-  if (credentials.delivery === "none") return pass(`${host} needs none, the environment says`);
+  if (credentials.delivery === "none") return pass(`${host} needs none, according to the environment`);
   if (credentials.delivery === "credential-helper") return helperOutcome(credentials.helper);
 
   const { path } = credentials;

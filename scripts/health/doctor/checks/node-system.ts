@@ -11,9 +11,9 @@ import { GRANT_SUDO } from "../check";
 
 export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outcome {
   return root
-    ? pass(`${login}, with root's rights`)
+    ? pass(`${login}, with root privileges`)
     : fail(
-        `${login} may not use sudo without a password: the agents are services of the system`,
+        `${login} may not use sudo without a password: the agents are system services`,
         `On ${node.name}, as root: echo '${login} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx`,
       );
 }
@@ -90,7 +90,7 @@ export function programsOutcome(
     names
       .map((name) =>
         programs[name] === undefined
-          ? `${name} not there yet`
+          ? `${name} not installed yet`
           : programs[name] === versions[name].version
             ? `${name} ${programs[name]}`
             : `${name} ${programs[name]}, to become ${versions[name].version}`,
@@ -106,18 +106,18 @@ export function dockerOutcome(
   { docker, root }: NodeFacts,
   plainHttp: boolean,
 ): Outcome {
-  if (!docker) return inconclusive("the engine was not looked at", "Run gvfx doctor again");
-  if (docker.state === "absent") return fail("no Docker engine", INSTALL_DOCKER);
+  if (!docker) return inconclusive("the Docker daemon was not checked", "Run gvfx doctor again");
+  if (docker.state === "absent") return fail("Docker is not installed", INSTALL_DOCKER);
   if (docker.state === "silent") {
     return root
       ? fail(
-          `the engine does not answer: ${docker.complaint}`,
+          `the Docker daemon does not respond: ${docker.complaint}`,
           "systemctl enable --now docker; journalctl -u docker -n 50",
         )
-      : inconclusive("the engine may be asked by root only", GRANT_SUDO);
+      : inconclusive("only root can access the Docker daemon", GRANT_SUDO);
   }
   if (compareVersions(docker.version, MIN_DOCKER) < 0)
-    return fail(`engine ${docker.version} is older than ${MIN_DOCKER}`, INSTALL_DOCKER);
+    return fail(`Docker ${docker.version} is older than ${MIN_DOCKER}`, INSTALL_DOCKER);
   const { host } = images.registry;
   // Docker trusts loopback without being told.
   if (
@@ -126,11 +126,11 @@ export function dockerOutcome(
     !docker.insecureRegistries.some((known) => known === host || holds(known, host))
   ) {
     return fail(
-      `engine ${docker.version} would not pull from ${host}, which speaks plain HTTP`,
+      `Docker ${docker.version} would not pull from ${host}, which speaks plain HTTP`,
       `Add "insecure-registries": ["${host}"] to /etc/docker/daemon.json; systemctl restart docker`,
     );
   }
-  return pass(`engine ${docker.version}`);
+  return pass(`Docker ${docker.version}`);
 }
 
 /** Whether a range of addresses has the registry's. */
@@ -145,11 +145,11 @@ function holds(range: string, registry: string): boolean {
 }
 
 export function clockCheck(node: ProbedNode, { clock, synchronized }: NodeFacts): Outcome {
-  const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); see first that this machine's own clock is right`;
+  const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
   const outcome = clockOutcome(clock, NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
   return fail(
-    `${outcome.detail}, but no time service keeps it: it will drift`,
+    `${outcome.detail}, but no time service synchronizes it: it will drift`,
     `On ${node.name}: apt-get install -y systemd-timesyncd; timedatectl set-ntp true`,
   );
 }

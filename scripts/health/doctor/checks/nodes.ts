@@ -62,7 +62,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     {
       ...base,
       id: `${node.name}.ssh`,
-      title: "answers SSH with its own key",
+      title: "SSH with the pinned host key",
       run: (context) => sshOutcome(node, context),
     },
     check("login", "login", (facts) => loginOutcome(node, facts)),
@@ -73,14 +73,14 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     ),
     ...(app
       ? [
-          check("docker", "Docker engine", async (facts, context) =>
+          check("docker", "Docker daemon", async (facts, context) =>
             dockerOutcome(env, facts, await speaksPlainHttp(context)),
           ),
         ]
       : []),
     check("ownership", "no foreign Nomad or Consul", (facts) =>
       ownershipOutcome(facts, [
-        ...(existingConsul ? ["its own Consul agent"] : []),
+        ...(existingConsul ? ["existing Consul agent"] : []),
         ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
       ]),
     ),
@@ -91,7 +91,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
             ...base,
             needs: [],
             id: `${node.name}.legacy-ports`,
-            title: "legacy has left the platform's ports",
+            title: "no port conflict with legacy",
             run: async () => legacy,
           },
         ]
@@ -106,41 +106,35 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
           check("firewall", "host firewall", (facts) => firewallOutcome(env, node, facts)),
         ]
       : []),
-    check("reach", "reaches what it needs", (facts) => reachOutcome(env, node, facts)),
+    check("reach", "outbound connections", (facts) => reachOutcome(env, node, facts)),
     check("recursors", "resolvers", (facts) => recursorsOutcome(node, facts, resolvedName)),
     ...(app && egress
       ? [check("public-address", "public address", (facts) => publicAddressOutcome(egress, node, facts))]
       : []),
     ...(existingConsul
       ? [
-          agentCheck("consul-settings", "settings of its Consul agent", (agent) =>
-            consulSettingsOutcome(env, node, agent),
-          ),
-          agentCheck("consul-tokens", "tokens of its Consul agent", (agent) => consulTokensOutcome(node, agent)),
-          agentCheck("consul-dns", "DNS of its Consul agent", (agent) => consulDnsOutcome(env, node, agent)),
+          agentCheck("consul-settings", "Consul agent settings", (agent) => consulSettingsOutcome(env, node, agent)),
+          agentCheck("consul-tokens", "Consul agent tokens", (agent) => consulTokensOutcome(node, agent)),
+          agentCheck("consul-dns", "Consul agent DNS", (agent) => consulDnsOutcome(env, node, agent)),
         ]
       : []),
     ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts))] : []),
-    check("agent-certificate", "certificate of Nomad's agent", (facts) => agentCertificateOutcome(env, facts)),
+    check("agent-certificate", "Nomad agent certificate", (facts) => agentCertificateOutcome(env, facts)),
     ...(consulSpeaksTls(env) && consulFiles
       ? [
-          check("consul-authority", "authority of Consul's servers", (facts) =>
+          check("consul-authority", "Consul CA", (facts) =>
             authorityOutcome(env.consul.caFile, "Consul servers'", facts),
           ),
         ]
       : []),
     ...(app && vaultCaFile !== undefined
-      ? [
-          check("vault-authority", "authority of Vault", (facts) =>
-            authorityOutcome(vaultCaFile, "Vault servers'", facts),
-          ),
-        ]
+      ? [check("vault-authority", "Vault CA", (facts) => authorityOutcome(vaultCaFile, "Vault servers'", facts))]
       : []),
     ...(app
       ? [check("registry-credentials", "registry credentials", (facts) => registryCredentialsOutcome(env, node, facts))]
       : []),
     ...(volumes !== undefined
-      ? [check("volumes", "folder of the volumes", (facts) => volumesOutcome(node, volumes, facts))]
+      ? [check("volumes", "volumes folder", (facts) => volumesOutcome(node, volumes, facts))]
       : []),
   ];
 }
@@ -158,10 +152,7 @@ async function judged(node: ProbedNode, context: DoctorContext, judge: Judge): P
     return await judge(await context.facts(node), context);
   } catch (error) {
     if (error instanceof SshFailure || error instanceof UnreadableFacts)
-      return inconclusive(
-        "not looked at: the node could not be logged in to",
-        `First let ${node.name} answer SSH, as said above`,
-      );
+      return inconclusive("not checked: SSH login failed", `Restore SSH access to ${node.name} first (see above)`);
     throw error;
   }
 }
@@ -179,7 +170,7 @@ export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, 
     if (error instanceof UnreadableFacts)
       return inconclusive(
         error.message,
-        `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and see that it prints nothing and ends at once`,
+        `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,
       );
     if (!(error instanceof SshFailure)) throw error;
     return sshTrouble(node, error);
@@ -191,19 +182,19 @@ export function sshTrouble(node: ProbedNode, { reason, message }: SshFailure): O
   switch (reason) {
     case "host-key":
       return fail(
-        `${message}: it is another machine, or was installed anew`,
+        `${message}: it is another machine, or was reinstalled`,
         `On ${node.name}'s own console: cat /etc/ssh/ssh_host_${keyFile(node.hostKey)}_key.pub. ` +
           `If you trust what you see there, set ssh.hostKey of ${node.name} in the environment file to it`,
       );
     case "denied":
       return fail(
-        `does not let ${node.user} in: ${message}`,
+        `rejects the login of ${node.user}: ${message}`,
         `ssh-add the key that may log in, or put it there: ssh-copy-id -p ${node.port} ${node.user}@${node.host}; then try: ${login} true`,
       );
     case "unreachable":
       return fail(
-        `does not answer: ${message}`,
-        `Join this machine to the tailnet (tailscale status); see that the node is up and runs an SSH server; then try: ${login} true`,
+        `does not respond: ${message}`,
+        `Join this machine to the tailnet (tailscale status); check that the node is up and runs an SSH server; then try: ${login} true`,
       );
     case "no-ssh":
       return inconclusive(message, "apt-get install -y openssh-client");

@@ -62,9 +62,9 @@ async function answers({ env, registry, credentials: { registryCa } }: DoctorCon
   const authority =
     registryCa === undefined
       ? ""
-      : ` (each node's engine needs the same authority in /etc/docker/certs.d/${host}/ca.crt)`;
-  const way = scheme === "http" ? "plain HTTP (each node's engine must be told so)" : `TLS${authority}`;
-  return pass(`${host}, ${way}, ${open ? "open" : "asks for credentials"}`);
+      : ` (each node's Docker daemon needs the same CA in /etc/docker/certs.d/${host}/ca.crt)`;
+  const way = scheme === "http" ? "plain HTTP (each node's Docker daemon must allow it)" : `TLS${authority}`;
+  return pass(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
 }
 
 async function pull({ env, registry, hasRegistryLogin }: DoctorContext): Promise<Outcome> {
@@ -91,13 +91,13 @@ export function pullOutcome(
   const refused = of("refused");
   if (refused && open)
     return fail(
-      `${host} asks for credentials to pull ${refused}, and the environment says that none are needed`,
+      `${host} requires credentials to pull ${refused}, and the environment says that none are needed`,
       'Set images.registry.credentials in the environment file to how the nodes get them ("node-file" or "credential-helper")',
     );
   if (refused)
     return fail(
       `${host} does not let these credentials pull ${refused}`,
-      `docker login ${host}; give the account the right to pull`,
+      `docker login ${host}; give the account pull access`,
     );
   const absent = of("no-such-repository");
   if (absent)

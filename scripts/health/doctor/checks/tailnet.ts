@@ -85,7 +85,7 @@ async function withCredentials(
   fix: string,
   run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<Outcome>,
 ): Promise<Outcome> {
-  if (!context.tailscale) return inconclusive("not looked at: no credentials of the tailnet are set", fix);
+  if (!context.tailscale) return inconclusive("not checked: no credentials of the tailnet are set", fix);
   try {
     return await run(context.tailscale, context);
   } catch (error) {
@@ -117,7 +117,7 @@ async function sshAfterTagging(
 ): Promise<Outcome> {
   const nodes = probedNodes(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
   const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
-  if (!facts) return inconclusive("not checked: a node could not be logged in to", "First let every node answer SSH");
+  if (!facts) return inconclusive("not checked: SSH login to a node failed", "Restore SSH access to every node first");
   const serving = nodes.filter((_, i) => facts[i].tailscale?.ssh).map(({ name }) => name);
   return lockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
 }
@@ -127,18 +127,16 @@ export function witnessOutcome(name: string, devices: readonly TailnetDevice[]):
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
   );
-  if (found.length === 0) return pass("not made yet");
+  if (found.length === 0) return pass("not created yet");
   const seen = found.map((device) => `${device.name} (${device.addresses[0] ?? "no address"})`).join(", ");
   const ending = found.find((device) => !device.keyExpiryDisabled);
   if (ending)
     return fail(
-      `${ending.name} is there, and its key ends at ${ending.expires ?? "a time that is not known"}: it is not what foundation makes`,
-      "In the admin console (Machines) disable its key expiry, or remove it if it is no witness",
+      `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}: foundation did not create it`,
+      "In the admin console (Machines) disable its key expiry, or remove it if it is not the witness",
     );
   return pass(
-    found.length === 1
-      ? `${seen} has joined`
-      : `${seen} have joined; those that are gone may be removed in the admin console`,
+    found.length === 1 ? `${seen} has joined` : `${seen} have joined; stale ones can be removed in the admin console`,
   );
 }
 
@@ -157,7 +155,7 @@ async function policy(env: TailnetEnvironment, tailscale: TailscaleClient): Prom
   if (env.tailnet.controlServer) return pass("has no allow-all rule; headscale validates the rest at the deploy");
   const faults = await tailscale.validatePolicy(candidatePolicy(env, live));
   return faults.length === 0
-    ? pass("Tailscale accepts it, and all its tests hold")
+    ? pass("Tailscale accepts it, and all its tests pass")
     : fail(
         `Tailscale refuses it: ${faults.join("; ")}`,
         "In the admin console (Access controls) narrow rules that open the platform's tags, " +
@@ -175,7 +173,7 @@ export function splitDnsOutcome(
   const ours = nodes.map((node): string => node.tailnetAddress);
   if (now.every((resolver) => ours.includes(resolver))) return pass(now.join(", "));
   return fail(
-    `is asked of ${now.join(", ")} now, and the deploy would change it to ${ours.join(", ")}`,
+    `is resolved by ${now.join(", ")} now, and the deploy would change it to ${ours.join(", ")}`,
     `In the admin console (DNS) remove the resolvers of ${consul.domain} if nobody needs them, or give this environment a Consul domain of its own (consul.domain)`,
   );
 }

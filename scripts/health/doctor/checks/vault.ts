@@ -41,7 +41,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
     needs,
     run: (context) => {
       if (needs.includes(TOKEN) && !context.credentials.vaultToken)
-        return Promise.resolve(inconclusive(`not looked at: ${TOKEN} is not set`, GIVE_TOKEN));
+        return Promise.resolve(inconclusive(`not checked: ${TOKEN} is not set`, GIVE_TOKEN));
       return checkService(
         service(settings, context, server),
         () => (needs.includes(TOKEN) ? whileUnsealed(settings, context, run) : run(context)),
@@ -52,9 +52,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
   const ofServer = (server: string): CheckOptions => ({ needs: [server], server, after: `vault.${server}.unsealed` });
   const withToken = { needs: [address, TOKEN] };
   return [
-    check("answers", "answers at its address", async ({ vault }) =>
-      pass(`${address}, version ${(await vault().health()).version}`),
-    ),
+    check("answers", "reachable", async ({ vault }) => pass(`${address}, version ${(await vault().health()).version}`)),
     ...servers.flatMap((server) => [
       check(
         `${server}.unsealed`,
@@ -81,12 +79,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
         ofServer(server),
       ),
     ]),
-    check(
-      "token",
-      "token of the deploy",
-      (context) => token(neededRights(settings, nomad.namespace), context),
-      withToken,
-    ),
+    check("token", "deploy token", (context) => token(neededRights(settings, nomad.namespace), context), withToken),
     check(
       "mount",
       `secrets mount ${kvMount}`,
@@ -110,7 +103,7 @@ async function whileUnsealed(
 ): Promise<Outcome> {
   const { sealed, initialized } = await context.vault().health();
   return sealed || !initialized
-    ? inconclusive("not looked at: Vault is sealed", `Mend vault.${servers[0]}.unsealed first`)
+    ? inconclusive("not checked: Vault is sealed", `Fix vault.${servers[0]}.unsealed first`)
     : run(context);
 }
 
@@ -144,11 +137,11 @@ export function sealOutcome(
   if (sealed)
     return fail(
       "is sealed: no task would get its secrets",
-      `VAULT_ADDR=${address} vault operator unseal, as often as the threshold says`,
+      `VAULT_ADDR=${address} vault operator unseal, until the threshold is reached`,
     );
   if (apart !== undefined)
     return fail(
-      `is unsealed, and ${apart}: it answers nothing else`,
+      `is unsealed, and ${apart}: it serves no other request`,
       `VAULT_ADDR=${address} vault status; then its log, and port 8201 between Vault's servers`,
     );
   return pass(standby ? "unsealed, standby" : "unsealed, active");
@@ -158,7 +151,7 @@ export function sealOutcome(
 export function versionOutcome(server: string, { version }: VaultHealth): Outcome {
   return compareVersions(version, MIN_VAULT) < 0
     ? fail(
-        `${version} is older than ${MIN_VAULT}, the first that takes workload identities as Nomad gives them`,
+        `${version} is older than ${MIN_VAULT}, the first version that accepts Nomad's workload identities`,
         `Upgrade Vault on ${server} to ${MIN_VAULT} or later`,
       )
     : pass(version);
@@ -184,14 +177,14 @@ async function token(needed: Rights, { vault }: DoctorContext): Promise<Outcome>
     );
   if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFE.seconds)
     return fail(
-      `ends in ${own.ttlSeconds} s, sooner than a first deploy (${MIN_TOKEN_LIFE})`,
+      `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_TOKEN_LIFE})`,
       `vault token renew -increment=${MIN_TOKEN_LIFE}, or log in again`,
     );
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)
     return inconclusive(
-      "accepted; what it may do could not be seen",
-      `See that it may write: vault token capabilities ${Object.keys(needed)[0]}`,
+      "accepted; its permissions could not be determined",
+      `Check that it can write: vault token capabilities ${Object.keys(needed)[0]}`,
     );
   const lacking = Object.entries(needed)
     .filter(([path, rights]) => !has[path].includes("root") && !rights.some((right) => has[path].includes(right)))
@@ -210,12 +203,12 @@ export function mountOutcome(vault: Vault, mounts: ReadonlyMap<string, VaultMoun
   if (!mounts) return seeMounts("mounts");
   const conflict = kvMountConflict(vault, mounts);
   if (conflict) return fail(conflict.problem, conflict.fix);
-  return pass(mounts.has(vault.kvMount) ? "is there, KV version 2" : "free: foundation makes it");
+  return pass(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
 }
 
 export function loginOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
   if (!methods) return seeMounts("auth methods");
   const conflict = authMethodConflict(vault, methods);
   if (conflict) return fail(conflict.problem, conflict.fix);
-  return pass(methods.has(vault.authPath) ? "is there, of type jwt" : "free: foundation makes it");
+  return pass(methods.has(vault.authPath) ? "exists, of type jwt" : "free: foundation creates it");
 }

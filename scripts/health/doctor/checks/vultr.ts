@@ -68,13 +68,13 @@ export function systemOutcome(wanted: string, offered: readonly string[]): Outco
 async function key({ vultr, credentials }: DoctorContext): Promise<Outcome> {
   if (!credentials.vultrKey)
     return inconclusive(
-      `not looked at: ${KEY} is not set`,
+      `not checked: ${KEY} is not set`,
       `export ${KEY}=<key of the account that pays for the witness>`,
     );
   return (await vultr.keyAccepted())
     ? pass("accepted")
     : fail(
         "refused: the key is wrong, lacks rights, or is not allowed from this machine's address",
-        "In Vultr's console (Account, API): see the key's access, and allow this machine's address under Access Control",
+        "In Vultr's console (Account, API): check the key's permissions, and allow this machine's address under Access Control",
       );
 }

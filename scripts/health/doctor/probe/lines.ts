@@ -16,7 +16,7 @@ export class FactLines {
   constructor(lines: readonly string[]) {
     const begin = lines.indexOf(BEGIN);
     const end = lines.lastIndexOf(END);
-    if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not come to its end on the node");
+    if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not finish on the node");
     for (const line of lines.slice(begin + 1, end)) {
       const at = line.indexOf("=");
       if (at <= 0) continue;

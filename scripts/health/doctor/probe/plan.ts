@@ -87,7 +87,7 @@ export function probedNodes(env: Environment): ProbedNode[] {
 function pinned({ name, ssh }: AppNode): string {
   if (!ssh.hostKey)
     throw new Error(
-      `${name} has no host key, so nothing can tell it from another machine: the lab that makes it is not up; start it with: npm run lab`,
+      `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
     );
   return ssh.hostKey;
 }
