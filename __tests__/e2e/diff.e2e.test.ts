@@ -42,7 +42,7 @@ describeUnless(labMissing(), "what a deploy would do", () => {
 
   test("the data plane on another node is told in words, and is red", async () => {
     const { status, output } = await gvfxDiff(["data-plane"], [0, 1, 2], MOVED);
-    expect(output).toMatch(/^LOOK CLOSELY/);
+    expect(output).toMatch(/^WARNING: \d+ destructive change/);
     expect(output).toMatch(/!! data-plane: job gvfx-postgres would be changed: it would start without its data/);
     expect(output).toContain("it must run where ${node.unique.name} is server-2, no longer server-1");
     expect(status).toBe(2);

@@ -4,7 +4,7 @@ import { gvfxFor } from "../command/invocation";
 import type { StackId } from "../systems/terraform/terraform";
 
 export const RESET_INITIALIZE =
-  "set dataPlane.initializeEmptyVolumes to false: an empty volume is a lost one from now on";
+  "set dataPlane.initializeEmptyVolumes to false: from now on, an empty volume means lost data";
 
 /** A deploy of foundation that a node refused leaves keys and certificates in the state, but nothing in Nomad. */
 export function isFirstDeploy(stack: StackId, deployed: readonly string[]): boolean {
@@ -22,8 +22,8 @@ export function stepsAfterFirst({ name, dataPlane }: Environment, stack: StackId
       return [];
     case "cutover":
       return [
-        `${gvfx} smoke           # whether the platform works`,
-        `${gvfx} cutover plan    # the move of the live system, step by step`,
+        `${gvfx} smoke           # check that the platform works`,
+        `${gvfx} cutover plan    # show the steps that move the live system`,
       ];
   }
 }

@@ -49,7 +49,7 @@ const missing = async (
 test("a machine with everything lacks nothing, and is sent to the deploy", async () => {
   const report = await machineReport(environment, ALL, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
-  expect(report.checks.find((check) => check.name === "Docker engine")?.detail).toBe("28.0.1");
+  expect(report.checks.find((check) => check.name === "Docker daemon")?.detail).toBe("28.0.1");
   expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
@@ -71,7 +71,7 @@ test("a bare machine lacks each thing by name, and is sent to the doctor", async
   const report = await machineReport(environment, {}, programs({}));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
     "Terraform",
-    "Docker engine",
+    "Docker daemon",
     "SSH agent",
     "VULTR_API_KEY",
     "TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET, or TAILSCALE_API_KEY",

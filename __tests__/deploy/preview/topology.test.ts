@@ -115,7 +115,7 @@ test("copies stand where they may run", () => {
     x("node server-1") + 8,
   ]);
   expect(labels.filter((label) => label.in === "gvfx-worker 0").map(({ text }) => text)).toEqual([
-    "one copy, on either node",
+    "one, on either node",
     "any port → 9464",
   ]);
 });

@@ -33,28 +33,26 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
   const run = createActionFactory(environment, io);
   return declareExitCodes(new Command("diff"), {
     onError: EXIT.failed,
-    meanings: "0 no change, 2 changes, 1 a broken guardrail or a stack that could not be planned",
+    meanings: "0 no changes, 2 changes, 1 guardrail violation or failed plan",
   })
-    .description(
-      "what a deploy would do, in words: counts, memory, images, secrets, pairs; what would lose something is on top",
-    )
-    .argument("[stack...]", `of ${STACK_IDS.join(", ")}; all of them when none is named`)
-    .option("--comment <file>", "also write it as a comment of a pull request, in markdown")
-    .option("--revision <text>", "what was planned, for the comment: a commit")
+    .description("summarize what a deploy would change, destructive changes first")
+    .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all)`)
+    .option("--comment <file>", "also write the summary as a pull request comment, in Markdown")
+    .option("--revision <text>", "the planned commit, named in the comment")
     .option(
       "--save <folder>",
-      "keep the plans there, as <stack>.tfplan: what `terraform apply` then does is what was looked at. A plan can hold secrets: keep it where nobody else reads it",
+      "save each plan as <stack>.tfplan, to apply exactly what was reviewed. Plans can contain secrets: keep them private",
     )
     .option(
       "--from <folder>",
-      "plan nothing: read <stack>.json there, as `terraform show -json` prints it; a stack without a file has no change",
+      "read <stack>.json (from `terraform show -json`) instead of planning; a stack without a file has no changes",
     )
-    .option("--json", "print it as JSON", false)
+    .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      "\nChanges nothing. Needs what a plan needs: Terraform, and Nomad's reader token (NOMAD_TOKEN) for data-plane and app;\n" +
-        "foundation and cutover write ACL objects, and their plans need the rights of a deploy.\n" +
-        "Exit status: 0 no change, 2 changes, 1 when a guardrail is broken or a stack could not be planned.",
+      "\nChanges nothing. Needs Terraform, and Nomad's reader token (NOMAD_TOKEN) for data-plane and app;\n" +
+        "foundation and cutover write ACL objects, so their plans need deploy credentials.\n" +
+        "Exit status: 0 no changes, 2 changes, 1 guardrail violation or failed plan.",
     )
     .action(
       run(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {

@@ -51,9 +51,7 @@ export function describePlan(
   const notes = [
     ...failedChecks.map((failed) => `a check fails: ${withoutSecrets(failed)}`),
     ...deferred.map((address) => `${address} can only be planned after this apply: plan again then`),
-    ...(complete || deferred.length > 0
-      ? []
-      : ["this is a part of the stack's plan (-target): other changes are not shown"]),
+    ...(complete || deferred.length > 0 ? [] : ["this is a partial plan (-target): other changes are not shown"]),
   ];
   return {
     stack,
@@ -90,8 +88,8 @@ function lossOf({ type, action, before, address }: PlannedChange, path: string):
 
 const REPLACED_SINCE: Readonly<Record<string, string>> = {
   replace_because_tainted: "it is tainted: its creation failed, or an operator tainted it",
-  replace_by_request: "that was asked for (-replace)",
-  replace_by_triggers: "something that it follows changes (replace_triggered_by)",
+  replace_by_request: "it was requested (-replace)",
+  replace_by_triggers: "a dependency changes (replace_triggered_by)",
 };
 
 /** Why a resource changes, and how. */
@@ -110,13 +108,13 @@ function circumstances({
   return [
     ...(movedFrom === undefined ? [] : [`moved from ${movedFrom}`]),
     ...(imported ? ["imported: it exists already, and Terraform takes it over"] : []),
-    ...(action === "replace" && since !== undefined ? [`replaced, since ${since}`] : []),
+    ...(action === "replace" && since !== undefined ? [`replaced because ${since}`] : []),
     ...(action === "replace" && actions[0] === "create"
-      ? [`the new one is made first${actions.includes("forget") ? ", and the old one stays" : ""}`]
+      ? [`the replacement is created first${actions.includes("forget") ? ", and the old one stays" : ""}`]
       : []),
     ...(deposed ? ["left over from a replacement that did not finish"] : []),
     ...(overwrites.length > 0
-      ? [`${listed(overwrites)} changed past Terraform since the last deploy, and changes again now`]
+      ? [`${listed(overwrites)} changed outside Terraform since the last deploy, and changes again now`]
       : []),
   ];
 }
@@ -156,7 +154,7 @@ function ofJob({
   const [was, is] = [specOf(before), specOf(after)];
   const hidden =
     action === "update" || action === "replace"
-      ? [unknown("jobspec") ? "its text is known after other changes" : "its text changes (not shown)"]
+      ? [unknown("jobspec") ? "jobspec known after apply" : "jobspec changes (not shown)"]
       : [];
   if (!was || !is)
     return { words: same(before.jobspec, after.jobspec) ? [] : hidden, danger: undefined, effect: undefined };
@@ -165,7 +163,7 @@ function ofJob({
   // An update without a difference in the text: an operator changed the job in Nomad, past Terraform.
   const words =
     sentences.length === 0 && action === "update"
-      ? ["its definition is unchanged: it is registered again over changes that were made by hand"]
+      ? ["jobspec unchanged: registered again to overwrite manual changes"]
       : sensitive("jobspec") && sentences.length > 0
         ? hidden
         : sentences.map(({ text }) => text);
@@ -193,7 +191,7 @@ function ofAttributes(change: PlannedChange): string[] {
   if (!["update", "replace", "record"].includes(action)) return [];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].sort().flatMap((attribute) => {
     if (OF_THE_PROVIDER.test(attribute) && !sensitive(attribute)) return [];
-    if (unknown(attribute)) return before[attribute] === undefined ? [] : [`${attribute} is known after the deploy`];
+    if (unknown(attribute)) return before[attribute] === undefined ? [] : [`${attribute} is known after apply`];
     if (same(before[attribute], after[attribute])) return [];
     return [
       sensitive(attribute) || isSecretName(attribute)
@@ -210,7 +208,7 @@ function ofVariable({ before, after }: PlannedChange): string[] {
     if (same(was[key], is[key])) return [];
     if (!open || isSecretName(key)) return [hiddenText(key, was[key], is[key])];
     if (was[key] === undefined) return [`${key} is new: ${valueText(is[key])}`];
-    if (is[key] === undefined) return [`${key} is gone (was ${valueText(was[key])})`];
+    if (is[key] === undefined) return [`${key} is removed (was ${valueText(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))
       ? listWords(String(was[key]), String(is[key]))
       : undefined;

@@ -18,13 +18,13 @@ export function givenPlans(folder: string): Planner {
     if (!files.includes(`${stack}.json`)) {
       if (files.includes(`${stack}.tfplan`))
         throw new Error(
-          `${join(folder, `${stack}.tfplan`)} is a plan that only Terraform reads, and ${file} is not there.\nFix: ${write(stack)}`,
+          `${join(folder, `${stack}.tfplan`)} is a binary plan, and ${file} does not exist.\nFix: ${write(stack)}`,
         );
       return undefined;
     }
     const plan = parseJson(decoded(readFileSync(file)));
     // What is wrong with it is not repeated: it may be a secret.
-    if (plan === undefined) throw new Error(`${file} is no JSON; write it by: ${write(stack)}`);
+    if (plan === undefined) throw new Error(`${file} is not JSON.\nFix: ${write(stack)}`);
     return plan;
   };
 }
@@ -36,7 +36,7 @@ function filesIn(folder: string): string[] {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT" && code !== "ENOTDIR") throw error;
     throw new Error(
-      `${folder} is ${code === "ENOENT" ? "not there" : "no folder"}: nothing is known of any plan.\n` +
+      `${folder} ${code === "ENOENT" ? "does not exist" : "is not a folder"}, so no plan was read.\n` +
         `Fix: name the folder of <stack>.json, as \`terraform show -json <plan>\` prints it`,
       { cause: error },
     );

@@ -81,7 +81,7 @@ const RULES: readonly Rule[] = [
     /^Templates\/(.+?)(?:\/(EmbeddedTmpl))?$/,
     ({ before, after }, [, file]) => templateWords(file, before, after).map((text) => ({ text })),
   ],
-  [/^Meta\/variables$/, () => "the Nomad variables that it reads have changed, so it is rolled out anew"],
+  [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
   // People read it where the job is defined.
   [/^Meta\/rationale$/, nothing],
   [
@@ -93,7 +93,7 @@ const RULES: readonly Rule[] = [
   [
     /^Update\/(AutoRevert|AutoPromote)$/,
     ({ after }, [, key]) =>
-      `${key === "AutoRevert" ? "a failed version goes back by itself" : "healthy canaries are promoted by themselves"}: ${after === true ? "yes" : "no longer"}`,
+      `${key === "AutoRevert" ? "auto-revert" : "auto-promote"}: ${after === true ? "on" : "off"}`,
   ],
   [/^Constraints\/([^/]+)(?:\/(.+))?$/, (leaf, [, attribute, key]) => [constraintWords(attribute, key, leaf)]],
   [
@@ -138,7 +138,7 @@ const RULES: readonly Rule[] = [
   [/^Vault\/Role$/, fromTo("Vault role")],
   [
     /^Vault$/,
-    ({ before }) => (before === undefined ? "it gets a Vault token of its own" : "it gets no Vault token any more"),
+    ({ before }) => (before === undefined ? "it gets a Vault token of its own" : "it no longer gets a Vault token"),
   ],
   [
     /^(RestartPolicy|ReschedulePolicy|Update|Migrate|Disconnect|Periodic)\/(.+)$/,
@@ -152,8 +152,8 @@ const POLICY: Readonly<Record<string, string>> = {
   ReschedulePolicy: "rescheduling",
   Update: "updates",
   Migrate: "migration",
-  Disconnect: "a lost node",
-  Periodic: "when it runs",
+  Disconnect: "disconnect",
+  Periodic: "schedule",
 };
 const TIMES =
   /^(Delay|Interval|MaxDelay|Timeout|MinHealthyTime|HealthyDeadline|ProgressDeadline|LostAfter|StopOnClientAfter)$/;
@@ -188,13 +188,13 @@ function memberText(
   const short = (value: unknown): string => (isRecord(value) ? shown(value) : valueText(value));
   const said = (value: unknown): string => (short(value) === "" ? "" : ` (${short(value)})`);
   if (before === undefined || before === null) return `${what} is new${said(after)}`;
-  if (after === undefined || after === null) return `${what} is gone${said(before)}`;
+  if (after === undefined || after === null) return `${what} is removed${said(before)}`;
   return `${what} ${isRecord(before) || isRecord(after) ? pairText(short(before), short(after)) : changeText(before, after)}`;
 }
 
 const volumeText = ({ Type, Source }: Record<string, unknown>): string => [Type, Source].filter(Boolean).join(" ");
 const commandText = (value: unknown): string =>
-  value === undefined ? "the image's own" : `\`${withoutSecrets([value].flat().join(" "))}\``;
+  value === undefined ? "the image's default" : `\`${withoutSecrets([value].flat().join(" "))}\``;
 
 /** A job that is pinned to a node and gets another one leaves its volume behind. */
 function constraintWords(attribute: string, key: string | undefined, { before, after }: LeafChange): Sentence {
@@ -215,13 +215,13 @@ export function effectOf(before: Json, after: Json): string | undefined {
   const [group] = listOf(after.TaskGroups);
   if (!group || jobSentences(before, after).length === 0) return undefined;
   const { Canary: canaries = 0 } = (group.Update ?? {}) as { Canary?: number };
-  if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run is the new version";
-  if (onlyCount(before, after)) return "running copies are left as they are";
+  if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run uses the new version";
+  if (onlyCount(before, after)) return "running allocations are not restarted";
   if (Number(canaries) > 0)
-    return `${pluralize(Number(canaries), "canary", "canaries")} first, then one copy at a time`;
+    return `${pluralize(Number(canaries), "canary", "canaries")} first, then one allocation at a time`;
   return after.Type === "system"
     ? "one node at a time"
-    : "the running copy is stopped, then started anew: a short interruption";
+    : "the allocation is stopped, then replaced: a short interruption";
 }
 
 function onlyCount(before: Json, after: Json): boolean {
@@ -235,7 +235,7 @@ export function listWords(before: string, after: string): string | undefined {
   const added = is.filter((member) => !was.includes(member));
   const removed = was.filter((member) => !is.includes(member));
   if (added.length + removed.length === 0)
-    return is.length === was.length && before !== after ? "in another order" : undefined;
+    return is.length === was.length && before !== after ? "reordered" : undefined;
   return [
     ...(added.length > 0 ? [`with ${listed(added)}`] : []),
     ...(removed.length > 0 ? [`without ${listed(removed)}`] : []),

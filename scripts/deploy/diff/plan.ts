@@ -29,7 +29,7 @@ const changeSchema = z.object({
 });
 
 const planSchema = z.object({
-  format_version: z.string().regex(/^[01]\./, "is of a later major version than gvfx knows, 1"),
+  format_version: z.string().regex(/^[01]\./, "has an unsupported major version (expected 1)"),
   resource_changes: z.array(changeSchema).default([]),
   /** What has changed past Terraform since the last apply. */
   resource_drift: z.array(changeSchema).default([]),
@@ -122,12 +122,10 @@ export function readPlan(stack: string, json: unknown): StackPlan {
   const parsed = planSchema.safeParse(json);
   if (!parsed.success)
     throw new Error(
-      `what is given as the plan of ${stack} is not what \`terraform show -json <plan>\` prints: ${z.prettifyError(parsed.error)}`,
+      `the plan of ${stack} is not output of \`terraform show -json <plan>\`: ${z.prettifyError(parsed.error)}`,
     );
   if (!OF_A_PLAN.some((key) => key in (json as object)))
-    throw new Error(
-      `what is given as the plan of ${stack} is a state, or nothing: name the plan's file: terraform show -json <plan>`,
-    );
+    throw new Error(`the plan of ${stack} is a state, or empty.\nFix: name the plan file: terraform show -json <plan>`);
   const {
     resource_changes: resources,
     resource_drift: drift,
@@ -146,9 +144,9 @@ export function readPlan(stack: string, json: unknown): StackPlan {
   if (errored)
     throw new Error(
       [
-        "Terraform could not finish this plan: what it says of the stack is not whole, and nothing of it is told",
+        "Terraform could not finish this plan, so its changes are incomplete and not shown",
         ...failedChecks.map((failed) => `  ${failed}`),
-        "Fix: plan again, and mend the error that Terraform says: terraform plan",
+        "Fix: correct the error that Terraform reports, and plan again: terraform plan",
       ].join("\n"),
     );
 
@@ -165,7 +163,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
     changes.push(...drift.map((resource) => changeOf(resource, "record")));
   if (applyable && changes.length + outputs.length === 0)
     throw new Error(
-      `the plan of ${stack} does something that gvfx has no words for\nFix: read it as Terraform tells it: terraform show <plan>`,
+      `the plan of ${stack} contains an unsupported action\nFix: read it with Terraform: terraform show <plan>`,
     );
   return {
     stack,

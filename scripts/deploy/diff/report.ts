@@ -48,11 +48,11 @@ const ACTIONS: Readonly<Record<PlannedAction, { readonly sign: string; readonly 
   replace: { sign: "±", verb: "replaced" },
   update: { sign: "~", verb: "changed" },
   create: { sign: "+", verb: "created" },
-  forget: { sign: "x", verb: "let go of" },
+  forget: { sign: "x", verb: "removed from the state" },
   import: { sign: "=", verb: "imported" },
   move: { sign: ">", verb: "moved" },
-  read: { sign: "?", verb: "read while applying" },
-  record: { sign: "=", verb: "recorded in the state alone" },
+  read: { sign: "?", verb: "read during apply" },
+  record: { sign: "=", verb: "updated in the state only" },
 };
 
 /** 0: no change. 2: changes. 1: a guardrail is broken, or a stack could not be planned. As terraform plan -detailed-exitcode. */
@@ -101,11 +101,11 @@ export function diffText(diff: Diff): string {
   const { environment, stacks, guardrails } = diff;
   const dangers = dangersOf(diff);
   if ("broken" in guardrails)
-    return `${environment}: a guardrail is broken, and nothing was planned\n${indented(guardrails.broken, "  ")}`;
+    return `${environment}: a guardrail is violated, so nothing was planned\n${indented(guardrails.broken, "  ")}`;
   return [
     ...(dangers.length > 0
       ? [
-          `LOOK CLOSELY: ${pluralize(dangers.length, "change")} would destroy or lose something`,
+          `WARNING: ${pluralize(dangers.length, "destructive change")}`,
           ...dangers.map((danger) => `  !! ${danger}`),
           "",
         ]
@@ -124,7 +124,7 @@ export function diffText(diff: Diff): string {
           ],
     ),
     "",
-    `${environment}: ${guardrails.held} guardrails hold`,
+    `${environment}: ${guardrails.held} guardrails passed`,
   ].join("\n");
 }
 
@@ -154,7 +154,7 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
     ? []
     : [
         "",
-        "| stack | what an apply would do |",
+        "| stack | planned changes |",
         "|---|---|",
         ...stacks.map(
           (stack) => `| ${stack.stack} | ${stack.outcome === "failed" ? "**no plan**" : countsOf(stack)} |`,
@@ -162,8 +162,8 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
       ];
   const foot = [
     "",
-    `${broken || guardrails.held === 0 ? "" : `${guardrails.held} guardrails hold. `}${revision === undefined ? "" : `Planned from ${escaped(revision)}. `}` +
-      `The same in a terminal: \`${diffCommandLine(environment, stacks)}\``,
+    `${broken || guardrails.held === 0 ? "" : `${guardrails.held} guardrails passed. `}${revision === undefined ? "" : `Planned from ${escaped(revision)}. `}` +
+      `To reproduce: \`${diffCommandLine(environment, stacks)}\``,
     "",
   ];
 
@@ -180,7 +180,7 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
     ...caution(
       broken
         ? [
-            "> A guardrail is broken, and nothing was planned:",
+            "> A guardrail is violated, so nothing was planned:",
             ...guardrails.broken
               .trimEnd()
               .split("\n")

@@ -28,12 +28,12 @@ export function changeText(before: unknown, after: unknown): string {
 }
 
 export function pairText(before: string, after: string): string {
-  return before === after ? `${before}, in what is not shown of it` : `${before} to ${after}`;
+  return before === after ? `${before} (a hidden part changes)` : `${before} to ${after}`;
 }
 
 /** That it changes, and no more. */
 export function hiddenText(what: string, before: unknown, after: unknown): string {
-  return `${what} ${(before ?? undefined) === undefined ? "is new" : (after ?? undefined) === undefined ? "is gone" : "changes"} (value not shown)`;
+  return `${what} ${(before ?? undefined) === undefined ? "is new" : (after ?? undefined) === undefined ? "is removed" : "changes"} (value not shown)`;
 }
 
 function lineOf(value: unknown): string {
@@ -56,7 +56,7 @@ const UNPINNED = /^sha256:0{64}$/;
 export function imageWords(before: unknown, after: unknown): string {
   const [was, is] = [split(before), split(after)];
   if (!was) return `image ${short(is)}`;
-  if (!is) return `image ${short(was)} is gone`;
+  if (!is) return `image ${short(was)} is removed`;
   if (was.repository === is.repository)
     return `image ${was.repository}: ${digest(was.version)} to ${digest(is.version)}`;
   return `image ${short(was)} to ${short(is)}`;
@@ -108,7 +108,7 @@ export function templateWords(file: string, before: unknown, after: unknown): st
   if (was === undefined && is === undefined) return [`file ${file}: ${changeText(before, after)}`];
   const references = referenceWords(reads(was ?? ""), reads(is ?? ""));
   if (was === undefined) return [`file ${file} is new`, ...references];
-  if (is === undefined) return [`file ${file} is gone`, ...references];
+  if (is === undefined) return [`file ${file} is removed`, ...references];
   if (references.length > 0) return references;
   return [`file ${file}: ${lineWords(was, is)}`];
 }
@@ -149,7 +149,7 @@ function lineWords(before: string, after: string): string {
   };
   const [added, removed] = [extra(is, was), extra(was, is)];
   const lines = (n: number, what: string): string => `${pluralize(n, "line")} ${what}`;
-  if (added + removed === 0) return "its lines are in another order";
+  if (added + removed === 0) return "lines reordered";
   return [...(added > 0 ? [lines(added, "added")] : []), ...(removed > 0 ? [lines(removed, "removed")] : [])].join(
     ", ",
   );

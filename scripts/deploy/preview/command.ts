@@ -26,8 +26,8 @@ export interface PreviewDependencies extends CommandIo {
 export function previewCommand(environment: () => Environment, io: PreviewDependencies = {}): Command {
   const { look = terminalLook(), write = (text) => void process.stdout.write(text) } = io;
   return declareExitCodes(new Command("preview"), { onError: EXIT.failed })
-    .description("summarize what would be deployed, write the details as a page, and name the next command")
-    .option("--all", "also print the details, and what this machine lacks", false)
+    .description("summarize what would be deployed, and write the details as an HTML page")
+    .option("--all", "also print the details, and missing prerequisites", false)
     .action(
       createActionFactory(environment, { ...io, write })((task, { all }: { readonly all: boolean }) =>
         preview(task, look, all),
@@ -50,7 +50,7 @@ async function preview(task: CommandContext, look: TextOptions, all: boolean): P
   const details = `${PAGE}, or ${gvfxFor(environment.name)} preview --all`;
   task.write(
     all
-      ? [previewText(model, look), `The same with a drawing: ${PAGE}\n`, machineText(report, look)].join("\n")
+      ? [previewText(model, look), `With a topology diagram: ${PAGE}\n`, machineText(report, look)].join("\n")
       : summaryText(model, report, details, look),
   );
 }

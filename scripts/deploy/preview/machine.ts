@@ -73,13 +73,13 @@ async function terraformCheck(binary: string, run: RunProgram): Promise<MachineC
 }
 
 async function dockerCheck(run: RunProgram): Promise<MachineCheck> {
-  const name = "Docker engine";
+  const name = "Docker daemon";
   const { stdout, failure } = await run("docker", ["version", "--format", "{{.Server.Version}}"]);
   if (failure)
     return {
       name,
       present: false,
-      detail: `${failure}; only the lab (npm run lab) and image builds need it: install Docker or start its engine`,
+      detail: `${failure}; only the lab (npm run lab) and image builds need it: install Docker or start the daemon`,
     };
   return { name, present: true, detail: stdout.trim() };
 }
@@ -108,13 +108,13 @@ interface Credential {
 function credentialsOf(env: Environment): Credential[] {
   return [
     ...(env.vultr.enabled
-      ? [{ anyOf: [["VULTR_API_KEY"]], purpose: `foundation makes ${env.witness.name} at Vultr` }]
+      ? [{ anyOf: [["VULTR_API_KEY"]], purpose: `foundation creates ${env.witness.name} at Vultr` }]
       : []),
     ...(env.tailnet.enabled
       ? [
           {
             anyOf: [["TAILSCALE_OAUTH_CLIENT_ID", "TAILSCALE_OAUTH_CLIENT_SECRET"], ["TAILSCALE_API_KEY"]],
-            purpose: "foundation writes the tailnet policy, tags nodes and makes the witness's key",
+            purpose: "foundation writes the tailnet policy, tags nodes and creates the witness's auth key",
           },
         ]
       : []),
@@ -131,7 +131,7 @@ function credentialsOf(env: Environment): Credential[] {
 }
 
 function caCredentials(service: string, address: string): Credential[] {
-  const purpose = `file with the authority of ${service}'s certificate, where the system does not know it`;
+  const purpose = `${service}'s CA certificate, unless the system already trusts it`;
   return address.startsWith("https:")
     ? [{ anyOf: [[`${service.toUpperCase()}_CACERT`]], purpose, optional: true }]
     : [];
@@ -189,8 +189,8 @@ function programsWith(variables: Readonly<Record<string, string | undefined>>): 
               error.code === "ENOENT"
                 ? "not installed"
                 : error.killed
-                  ? `no answer within ${ANSWER_WITHIN_MS / 1_000} s`
-                  : "installed, but does not answer",
+                  ? `no response within ${ANSWER_WITHIN_MS / 1_000} s`
+                  : "installed, but not responding",
           });
         },
       );

@@ -51,7 +51,7 @@ export function platformModel(
     id: job.id,
     kind: "job",
     label: job.id,
-    detail: job.kind === "replicated" ? pluralize(job.count, "copy", "copies") : job.copies,
+    detail: job.kind === "replicated" ? pluralize(job.count, "replica") : job.copies,
   }));
   return {
     environment: environment.name,

@@ -59,17 +59,17 @@ function nextLines({ next }: MachineReport, width: number, paint: Paint): string
 export function previewText(model: PlatformModel, { width = 100, colour = false }: TextOptions = {}): string {
   const paint = painter(colour);
   const sections: readonly (readonly [string, readonly string[]])[] = [
-    ["Stacks, in the order of deployment", stackLines(model, width)],
-    ["What crosses between stacks", crossesLines(model, width)],
+    ["Stacks, in deploy order", stackLines(model, width)],
+    ["Cross-stack references", crossesLines(model, width)],
     [
       "Nodes",
       table(
-        model.nodes.map(({ name, address, runs, machine }) => [name, address ?? "known when made", runs, machine]),
+        model.nodes.map(({ name, address, runs, machine }) => [name, address ?? "known after apply", runs, machine]),
         { width },
       ),
     ],
     ["Jobs", jobLines(model, width)],
-    ["Who may reach what", accessLines(model, width)],
+    ["Tailnet access", accessLines(model, width)],
     [`Secrets in ${model.secretStore} (* required; + the path is required, even if empty)`, secretLines(model, width)],
     ["Images", imageLines(model, width)],
   ];
@@ -85,15 +85,17 @@ export function previewText(model: PlatformModel, { width = 100, colour = false 
 export function machineText(report: MachineReport, { width = 100, colour = false }: TextOptions = {}): string {
   const paint = painter(colour);
   const lines = table(
-    report.checks.map(({ present, name, detail }) => [present ? "has" : "missing", name, detail]),
+    report.checks.map(({ present, name, detail }) => [present ? "found" : "missing", name, detail]),
     { width },
   );
   const painted = lines.map((line) =>
-    line.replace(/^ {2}missing/, `  ${paint("attention", "missing")}`).replace(/^ {2}has/, `  ${paint("good", "has")}`),
+    line
+      .replace(/^ {2}missing/, `  ${paint("attention", "missing")}`)
+      .replace(/^ {2}found/, `  ${paint("good", "found")}`),
   );
   const left = report.toFillIn.length
     ? [
-        paint("heading", `Still the worked example's, to be filled in: ${pluralize(report.toFillIn.length, "value")}`),
+        paint("heading", `Placeholders to replace: ${pluralize(report.toFillIn.length, "value")}`),
         ...table(byPart(report.toFillIn), { width }),
         "",
       ]
@@ -101,7 +103,7 @@ export function machineText(report: MachineReport, { width = 100, colour = false
   return (
     [
       ...left,
-      paint("heading", "For more than a preview, on this machine"),
+      paint("heading", "Prerequisites on this machine"),
       ...painted,
       "",
       ...nextLines(report, width, paint),
@@ -134,7 +136,7 @@ function stackLines(model: PlatformModel, width: number): string[] {
 
 function crossesLines(model: PlatformModel, width: number): string[] {
   const lines = crossingLines(model);
-  if (lines.length === 0) return sentence("nothing: each stack knows all that it needs at synth", { width });
+  if (lines.length === 0) return sentence("none: every value is known at synth", { width });
   return table(
     lines.map(({ from, to, value, usedBy }) => [`${from} → ${listed(to)}`, value, `for ${listed(usedBy)}`]),
     { width },
@@ -142,7 +144,7 @@ function crossesLines(model: PlatformModel, width: number): string[] {
 }
 
 function jobLines(model: PlatformModel, width: number): string[] {
-  const head = ["job", "copies", "placement", "health", "update"];
+  const head = ["job", "count", "placement", "health", "update"];
   const shared = sharedByJobs(model);
   const rows = model.jobs.map((job) => [
     job.id,
@@ -167,7 +169,7 @@ function accessLines({ access }: PlatformModel, width: number): string[] {
     ...table([...groups, ...devices], { width }),
     "",
     ...table(grants, { width }),
-    ...sentence(`Everything else is denied; ${pluralize(access.tests, "test")} in the policy hold it to that.`, {
+    ...sentence(`Everything else is denied; ${pluralize(access.tests, "test")} in the policy verify that.`, {
       width,
     }),
   ];

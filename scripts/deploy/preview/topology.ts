@@ -20,7 +20,7 @@ ${drawing.labels.map(labelSvg)}
 }
 
 function summary({ nodes, jobs, flows }: PlatformModel): string {
-  return `${nodes.length} nodes, ${jobs.length} jobs and ${flows.length} flows between them; the tables below say the same in words`;
+  return `${nodes.length} nodes, ${jobs.length} jobs and ${flows.length} flows between them; the tables below list them`;
 }
 
 function boxSvg({ id, x, y, width, height, style }: Box): Html {

@@ -34,13 +34,13 @@ export function digest(model: PlatformModel): DigestLine[] {
       about: "jobs",
       text:
         `${pluralize(model.jobs.length, "job")} on ${listed(apps)}; ` +
-        `${listed(witnesses)} votes and runs none (${pluralize(model.nodes.length, "voter")}, ` +
+        `${listed(witnesses)} only votes (${pluralize(model.nodes.length, "voter")}, ` +
         `quorum ${Math.floor(model.nodes.length / 2) + 1})`,
       attention: false,
     },
     {
       about: "rules",
-      text: `${pluralize(model.rules.length, "rule")} held for ${pluralize(model.jobs.length, "job")}`,
+      text: `${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}`,
       attention: false,
     },
     {
@@ -59,7 +59,7 @@ export function digest(model: PlatformModel): DigestLine[] {
 function imagesText(unpinned: number, all: number, required: boolean): string {
   if (unpinned === 0) return `all ${all} are pinned by digest`;
   const which = `${unpinned} of ${all} have no digest yet`;
-  return required ? `${which}: the first deploy pins them` : `${which}; this environment deploys them all the same`;
+  return required ? `${which}: the first deploy pins them` : `${which}; this environment deploys them unpinned`;
 }
 
 export interface CrossingLine extends Crossing {
@@ -100,7 +100,7 @@ export function sharedByJobs({ jobs }: PlatformModel): SharedByJobs {
     ...(checkedEvery ? [`health is checked every ${checkedEvery}`] : []),
     ...(updateLimit ? [`a new version must be ${updateLimit}`] : []),
   ];
-  return { checkedEvery, updateLimit, sentence: parts.length ? `In each that serves, ${parts.join("; ")}.` : "" };
+  return { checkedEvery, updateLimit, sentence: parts.length ? `For every service, ${parts.join("; ")}.` : "" };
 }
 
 function common(values: readonly string[]): string {

@@ -75,7 +75,7 @@ export function otherParties(env: Environment): Party[] {
       id: PARTIES.exchanges,
       kind: "outside",
       label: "Exchanges",
-      detail: tailnet.enabled && tailnet.exitNodeTag ? `by ${tailnet.exitNodeTag}` : "straight from the nodes",
+      detail: tailnet.enabled && tailnet.exitNodeTag ? `via ${tailnet.exitNodeTag}` : "direct from the nodes",
     },
     ...(legacy.retired
       ? []
@@ -133,7 +133,7 @@ function secretFlows(env: Environment, from: JobName, specs: readonly JobSpec[])
     SECRETS.some((secret) => secret.field === field && secret.readers.includes(from));
   return [
     ...(reads("TIMESCALE_URL") && specs.some((spec) => spec.id === JOBS.postgres)
-      ? [{ from, to: JOBS.postgres, ports: [String(env.ports.postgres)], what: "by TIMESCALE_URL, a secret" }]
+      ? [{ from, to: JOBS.postgres, ports: [String(env.ports.postgres)], what: "via the secret TIMESCALE_URL" }]
       : []),
     ...(reads("BINGX_API_KEY")
       ? [{ from, to: PARTIES.exchanges, ports: ["443"], what: "with its exchange keys" }]
@@ -149,12 +149,12 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow
             from: id,
             to: PARTIES.vault,
             ports: [String(CLUSTER_PORTS.vault)],
-            what: "reads its secrets by workload identity",
+            what: "reads its secrets with its workload identity",
           },
         ]
       : []),
     ...(!env.vault && secretPathsFor(id).length > 0
-      ? [{ from: id, to: PARTIES.nomad, ports: [], what: "reads its secrets by workload identity" }]
+      ? [{ from: id, to: PARTIES.nomad, ports: [], what: "reads its secrets with its workload identity" }]
       : []),
     ...(tasks.some((task) => task.readsConsul)
       ? [{ from: id, to: PARTIES.consul, ports: [], what: "reads Consul through its node's agent" }]
@@ -188,7 +188,7 @@ function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
         .grants.filter((grant) => grant.src.includes(group) && grant.dst.some((dst) => listener.tags.includes(dst)))
         .flatMap((grant) => grant.ip);
       const ports = listener.ports.filter((port) => granted.includes(`tcp:${port}`)).map(String);
-      return ports.length ? [{ from: id, to: listener.to, ports, what: "as the tailnet grants" }] : [];
+      return ports.length ? [{ from: id, to: listener.to, ports, what: "granted by the tailnet policy" }] : [];
     }),
   );
 }

@@ -96,7 +96,7 @@ function copiesText(group: GroupSpec): string {
     case "singleton":
       return "1, never 2";
     case "system":
-      return group.nodes === 1 ? "1" : "one a node";
+      return group.nodes === 1 ? "1" : "1 per node";
     case "periodic":
     case "sysbatch":
       return `1, every ${group.interval}`;
@@ -126,29 +126,29 @@ function probeText({ type, path }: Probe): string {
 function updateText(group: GroupSpec): string {
   switch (group.kind) {
     case "replicated":
-      return `${group.canary.count} canary, ${group.canary.autoPromote ? "automatic" : "promoted by hand"}`;
+      return `${group.canary.count} canary, ${group.canary.autoPromote ? "automatic" : "manual promotion"}`;
     case "singleton":
       return "stop, then start";
     case "system":
       return group.nodes === 1 ? "stop, then start" : "node by node";
     case "periodic":
     case "sysbatch":
-      return "with the next run";
+      return "at the next run";
   }
 }
 
 function updateLimitText(group: GroupSpec): string {
   if (runsAtTimes(group)) return "";
   const { minHealthyTime, healthyDeadline, autoRevert } = group.update;
-  return `healthy for ${minHealthyTime} within ${healthyDeadline}, ${autoRevert ? "else reverted" : "else left as it is"}`;
+  return `healthy for ${minHealthyTime} within ${healthyDeadline}, ${autoRevert ? "else reverted" : "else not reverted"}`;
 }
 
 function failureText(group: GroupSpec): string {
   const { attempts, interval, mode } = group.restart;
   const here = `${attempts} restarts in ${interval}`;
-  if (mode === "delay") return `${here}, again and again`;
-  if (runsAtTimes(group)) return `${here}, then the next run is waited for`;
-  return group.kind === "system" ? `${here}, then it stays down` : `${here}, then on another node, without limit`;
+  if (mode === "delay") return `${here}, repeated indefinitely`;
+  if (runsAtTimes(group)) return `${here}, then waits for the next run`;
+  return group.kind === "system" ? `${here}, then stays down` : `${here}, then rescheduled, without limit`;
 }
 
 function resourcesText({ tasks }: GroupSpec): string {

@@ -39,26 +39,26 @@ function topology(model: PlatformModel): Html {
   return html`<figure>
 ${topologySvg(model, "wide")}
 ${topologySvg(model, "narrow")}
-<figcaption>Columns are nodes, rows are who calls (dot) and who is called (arrow). A dashed box is a single copy that may run on either node. “any” is a port that Nomad chooses; every port is open on the tailnet only.</figcaption>
+<figcaption>Columns are nodes. Lines run from caller (dot) to callee (arrow). A dashed box is a single allocation that may run on either node. “any” is a dynamic port; every port is open on the tailnet only.</figcaption>
 </figure>
 ${dataTable(
   "nodes",
   ["node", "address", "runs", "machine"],
   model.nodes.map(({ name, address, runs, machine }) => [
     name,
-    address ? code(address) : "known when made",
+    address ? code(address) : "known after apply",
     runs,
     machine,
   ]),
 )}
-<details><summary>The flows in words: ${pluralize(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
+<details><summary>As a table: ${pluralize(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
 }
 
 function stacks(model: PlatformModel): Html {
   const crossings = crossingLines(model);
   return html`<p>Deployed in this order; each waits for the one before it.</p>
 <ol class="stacks">${model.stacks.map(stackCard)}</ol>
-<h3 class="above-table">What crosses between them</h3>
+<h3 class="above-table">Cross-stack references</h3>
 ${
   crossings.length
     ? dataTable(
@@ -66,7 +66,7 @@ ${
         ["from", "to", "value", "for"],
         crossings.map(({ from, to, value, usedBy }) => [from, listed(to), code(value), listed(usedBy)]),
       )
-    : html`<p>Nothing: each stack knows all that it needs at synth.</p>`
+    : html`<p>None: every value is known at synth.</p>`
 }`;
 }
 
@@ -92,7 +92,7 @@ function jobs(model: PlatformModel): Html {
     html`${job.update}<small>${shared.updateLimit || !job.updateLimit ? "" : `${job.updateLimit}; `}on failure ${job.failure}</small>`,
     html`<small>${job.why}</small>`,
   ]);
-  return html`<p>How many copies run, where, how each is checked, and how it is replaced. ${shared.sentence}</p>${dataTable("jobs", ["job", "copies", "placement", "health", "update", "why"], rows)}`;
+  return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${dataTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows)}`;
 }
 
 function access({ access: model }: PlatformModel): Html {
@@ -103,7 +103,7 @@ function access({ access: model }: PlatformModel): Html {
     html`${code(ports)}${via.length ? html`<small>via ${via.join(" ")}</small>` : raw("")}`,
     purpose,
   ]);
-  return html`<p>Who may reach what on tailnet ${model.tailnet}. Everything else is denied; ${pluralize(model.tests, "test")} in the policy hold it to that.</p>
+  return html`<p>Access rules of tailnet ${model.tailnet}. Everything else is denied; ${pluralize(model.tests, "test")} in the policy verify that.</p>
 <dl class="names">${[
     ...model.groups.map(({ name, members }) => [name, members]),
     ...model.devices.map(({ name, tags }) => [name, tags]),
@@ -117,10 +117,10 @@ ${dataTable("grants", ["from", "to", "ports", "why"], rows)}`;
 function secrets({ secrets: paths, secretStore }: PlatformModel): Html {
   const rows = paths.map(({ path, mustExist, readers, fields }) => [
     html`${code(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty</small>` : ""}`,
-    html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${code(field)}<small>${required ? "must exist" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
+    html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${code(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
-  return html`<p>What must exist in ${secretStore}, and where. The first deploy creates the generated and derived ones, and asks for the operator's.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
+  return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
 }
 
 function images(model: PlatformModel): Html {
@@ -137,7 +137,7 @@ function images(model: PlatformModel): Html {
 }
 
 function rules(model: PlatformModel): Html {
-  return html`<p>${pluralize(model.rules.length, "rule")} held for ${pluralize(model.jobs.length, "job")}. A breach of one fails the synthesis, so there is nothing to deploy.</p>
+  return html`<p>${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}. A violation fails the synth, so it cannot be deployed.</p>
 <ul class="rules">${model.rules.map(
     ({ rule }) => html`<li>${withCode(rule)}</li>
 `,

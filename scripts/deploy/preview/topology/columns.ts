@@ -36,7 +36,7 @@ export function columnsOf({ nodes }: PlatformModel, { width, witness }: Measures
 
 function column(node: NodeModel, x: number, width: number, below: boolean): Column {
   const role = node.role === "witness" ? "votes, runs no job" : node.data ? "jobs and data" : "jobs";
-  const lines = [node.address ?? "known when made", role, ...(below ? [`Nomad server ${NOMAD_PORTS}`] : [])];
+  const lines = [node.address ?? "known after apply", role, ...(below ? [`Nomad server ${NOMAD_PORTS}`] : [])];
   return {
     id: `node ${node.name}`,
     node: node.name,

@@ -37,13 +37,13 @@ export function copiesOf(model: PlatformModel, party: Party, columns: readonly C
     from: column,
     to: column,
     floating: false,
-    lines: each > 1 ? [`${each} copies`, ...lines] : lines,
+    lines: each > 1 ? [`${each} replicas`, ...lines] : lines,
   }));
 }
 
 function floatingText({ count, nodes }: JobModel): string {
   const where = nodes.length === 2 ? "on either node" : "on any of these nodes";
-  return count === 1 ? `one copy, ${where}` : `${count} copies over these nodes`;
+  return count === 1 ? `one, ${where}` : `${count} replicas on these nodes`;
 }
 
 function portsText(ports: readonly PortModel[]): string {
