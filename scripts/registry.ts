@@ -51,7 +51,7 @@ export function renderDocs(program: Command): ReturnType<typeof generatedPages> 
 export function createProgram(environment: () => Environment): Command {
   const program = new Command("gvfx")
     .description(
-      "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by its name or the path of its file (default: production).",
+      "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by name or file path (default: production).",
     )
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .version(version);

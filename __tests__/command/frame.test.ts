@@ -78,7 +78,7 @@ test("a command that Node leaves before its end has failed; one that has ended h
   const said: string[] = [];
   void runToCompletion(new Promise(() => undefined), (text) => void said.push(text));
   process.emit("beforeExit", 0);
-  expect([said, process.exitCode]).toEqual([[expect.stringContaining("stopped before its work was done")], 1]);
+  expect([said, process.exitCode]).toEqual([[expect.stringContaining("exited before it finished")], 1]);
   process.exitCode = undefined;
   await runToCompletion(Promise.resolve());
   process.emit("beforeExit", 0);

@@ -131,7 +131,7 @@ test("a service that was taken away is brought back, even when the drill fails m
 test("a lab that is not well is not drilled", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
-  await expect(runCell(vault, lab)).rejects.toThrow(/not well, so a fault would show nothing: gvfx-worker/);
+  await expect(runCell(vault, lab)).rejects.toThrow(/unhealthy, so a fault would show nothing: gvfx-worker/);
   expect(lab.done).toEqual([]);
 });
 

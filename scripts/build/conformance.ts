@@ -15,7 +15,7 @@ import type { ConvexAccess } from "../systems/convex/access";
 async function convex({ url, adminKey }: { readonly url: string; readonly adminKey: string }): Promise<number> {
   const key = adminKey.trim();
   const name = instanceOfAdminKey(key);
-  if (name === undefined) throw new Error("--admin-key is none: it begins with the instance's name and a |");
+  if (name === undefined) throw new Error("--admin-key is invalid: it must start with the instance name and a |");
   const access: ConvexAccess = {
     side: "nomad",
     address: url.replace(/\/+$/, ""),
@@ -34,18 +34,18 @@ async function convex({ url, adminKey }: { readonly url: string; readonly adminK
     rmSync(folder, { recursive: true, force: true });
   }
   console.log(
-    differences === 0 ? "It does what the platform asks of it." : `${differences} differ: do not move data to it.`,
+    differences === 0 ? "All conformance checks passed." : `${differences} failed: do not move data to this Convex.`,
   );
   return differences === 0 ? EXIT.ok : EXIT.failed;
 }
 
-const program = new Command("conformance").description("whether a real program does what the platform asks of it");
+const program = new Command("conformance").description("check that a real program behaves as the platform expects");
 program
   .command("convex")
-  .description("a Convex that was started for this alone: what it has is replaced")
-  .requiredOption("--url <address>", "its API, for example http://127.0.0.1:3210")
-  .requiredOption("--admin-key <key>", "by its own generate_admin_key.sh")
-  .addHelpText("after", "\nWith its INSTANCE_SECRET in the environment, keys that are computed of it are tried too.")
+  .description("check a disposable Convex; replaces all its data")
+  .requiredOption("--url <address>", "its API URL, for example http://127.0.0.1:3210")
+  .requiredOption("--admin-key <key>", "from its generate_admin_key.sh")
+  .addHelpText("after", "\nIf INSTANCE_SECRET is set, admin keys derived from it are checked too.")
   .action(async (flags: { readonly url: string; readonly adminKey: string }) => {
     process.exitCode = await convex(flags).catch((error: Error) => {
       console.error(error.message);

@@ -26,7 +26,7 @@ function renderJobs(environment: Environment): ApiJob[] {
 export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
   return declareExitCodes(new Command("render"), { onError: EXIT.failed })
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
-    .option("--out <folder>", "folder to write to", "deploy/nomad")
+    .option("--out <folder>", "output folder", "deploy/nomad")
     .option("--hcl", "also write <job>.nomad.hcl")
     .action(
       createActionFactory(

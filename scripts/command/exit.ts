@@ -15,7 +15,7 @@ export function exitWithError(error: unknown, logError: (text: string) => void =
 export async function runToCompletion(command: Promise<unknown>, logError?: (text: string) => void): Promise<void> {
   const left = (): void =>
     exitWithError(
-      new Error("the command stopped before its work was done; what it had done stays, and it may be repeated"),
+      new Error("the command exited before it finished. Its changes so far remain, and it is safe to run again"),
       logError,
     );
   process.once("beforeExit", left);

@@ -25,9 +25,9 @@ export function requireCheckout(command: Command): void {
   if (IN_CHECKOUT) return;
   const typed = commandPath(command);
   throw new Error(
-    `gvfx ${typed} works in a checkout of the platform, and this folder has its package\n` +
-      `It builds or writes what lies beside the sources; nothing was done.\n` +
-      `Fix: clone the platform's repository, and there: npm ci && npm run gvfx -- ${typed}`,
+    `gvfx ${typed} needs a checkout of the platform, but this folder has only the npm package\n` +
+      `The command uses the source tree. Nothing was done.\n` +
+      `Fix: clone the platform's repository, and run there: npm ci && npm run gvfx -- ${typed}`,
   );
 }
 

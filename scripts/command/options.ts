@@ -27,7 +27,7 @@ export function parsePositiveInteger(text: string): number {
 export function parseRatio(text: string): number {
   const value = text.endsWith("%") ? Number(text.slice(0, -1)) / 100 : Number(text);
   if (text.trim() === "" || !(value >= 0 && value <= 1))
-    throw new InvalidArgumentError("must be a share from 0% to 100%, for example 30%.");
+    throw new InvalidArgumentError("must be a percentage from 0% to 100%, for example 30%.");
   return value;
 }
 
@@ -45,7 +45,7 @@ export function parseSubset<Name extends string>(what: string, names: readonly N
     const given = parseList(text);
     const unknown = given.filter((name) => !(names as readonly string[]).includes(name));
     if (unknown.length > 0)
-      throw new InvalidArgumentError(`there is no ${what} named ${unknown.join(", ")}; there are ${names.join(", ")}.`);
+      throw new InvalidArgumentError(`unknown ${what} ${unknown.join(", ")}; choose from ${names.join(", ")}.`);
     return names.filter((name) => given.includes(name));
   };
 }

@@ -8,11 +8,9 @@ import { snapshotCommands } from "./snapshot/command";
 
 /** @param environment is read only by a command that needs one */
 export function dataCommand(environment: () => Environment, moveCommands: readonly Command[]): Command {
-  const data = new Command("data").description(
-    "the app's data: snapshots of Convex, their move, market data, backups and restores",
-  );
+  const data = new Command("data").description("manage Convex snapshots, market data, backups and restores");
   const groups: readonly (readonly [title: string, commands: readonly Command[]])[] = [
-    ["Snapshots of Convex:", [...snapshotCommands(environment), ...convexCommands(environment)]],
+    ["Convex snapshots:", [...snapshotCommands(environment), ...convexCommands(environment)]],
     ["Move from legacy to Nomad:", moveCommands],
     ["Market data:", backfillCommands(environment)],
     ["Backups:", restoreCommands(environment)],

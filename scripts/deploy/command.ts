@@ -52,19 +52,19 @@ const HELP = `
 Without a stack, on an environment that is not fully deployed, it also pins images, writes the CA file, stores the secrets, permits the volumes' first boot and checks the platform's health. Run it again to resume.
 Needs Terraform and the credentials that gvfx preview lists. Without NOMAD_TOKEN, gvfx reads the right token from foundation's state, if that is a local file.
 Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims cannot be read, it needs confirmation or --yes, also with --plan.
-Ctrl-C or a closed terminal stops Terraform in order. A running provisioner is stopped, and the next deploy runs it again.
-Exit status: 0 when all stacks are up to date, 1 when one was not deployed, 130 after Ctrl-C.`;
+Ctrl-C or a closed terminal stops Terraform gracefully. A running provisioner is stopped, and the next deploy runs it again.
+Exit status: 0 all stacks are up to date, 1 a stack was not deployed, 130 interrupted.`;
 
 export function deployCommand(environment: () => Environment, io: DeployDependencies): Command {
   const { terraform = (env) => new Terraform(env) } = io;
   const ask = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
   return declareExitCodes(new Command("deploy"), { onError: EXIT.failed })
-    .description("deploy the platform, or some stacks: each plan is described, confirmed and applied")
-    .argument("[stack...]", `of ${STACK_IDS.join(", ")}; all of them, in this order, when none is named`)
+    .description("plan, confirm and apply all stacks, or the named ones")
+    .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all, in this order)`)
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
-    .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without a question")
-    .option("--alone", "deploy even if an earlier stack has changes of its own", false)
-    .option("--dotenv <path>", "first deploy: take your secrets from a file of KEY=value lines; - is standard input")
+    .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without prompting")
+    .option("--alone", "deploy even if an earlier stack has pending changes", false)
+    .option("--dotenv <path>", "first deploy: read your secrets from a file of KEY=value lines; - is standard input")
     .addHelpText("after", HELP)
     .action(
       createActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
@@ -81,7 +81,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
             );
           if (dotenv !== undefined && names.length > 0)
             throw new Error(
-              `--dotenv belongs to the whole first deploy, so nothing was deployed.\nFix: name no stack, or run ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+              `--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\nFix: name no stack, or run ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const silent = yes || reviewed !== undefined;
           if (!silent && !ask)

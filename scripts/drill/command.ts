@@ -41,17 +41,17 @@ interface SingletonFlags {
 export function drillCommand(io: DrillDependencies = {}): Command {
   const { variables = process.env, drill = drillSingleton } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
-  const command = new Command("drill").description("break the lab on purpose, and measure the effects");
+  const command = new Command("drill").description("inject faults and measure their effects");
   const run = createActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
   declareExitCodes(command.command("singleton"), { onError: EXIT.failed })
-    .description("put the worker with a lease, and one with a plain policy, through the same faults")
-    .addOption(new Option("--cases <ids>", "some of the cases below, separated by commas").argParser(parseList))
+    .description("run the same faults against the worker with and without its lease")
+    .addOption(new Option("--cases <ids>", "only these cases, comma-separated").argParser(parseList))
     .addOption(new Option("--repeat <n>", "runs of each case").argParser(parsePositiveInteger).default(3))
-    .option("--skip-long", "leave out the cases that take minutes", false)
+    .option("--skip-long", "skip the cases that take minutes", false)
     .option(
       "--continue",
-      "continue the newest drill with its cases and repetitions; with --cases, run these up to --repeat times and keep the other results",
+      "resume the newest drill with its cases and repetitions; with --cases, run these up to --repeat times and keep the other results",
       false,
     )
     .addOption(
@@ -63,7 +63,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       "after",
       `\nCases:\n${CASES.map(({ id, title, long }) => `  ${id.padEnd(22)}${title}${long ? " (long)" : ""}`).join("\n")}\n\n` +
         `It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are saved after each case.\n` +
-        `Exit status: 0 when every case met its expectations, 1 when not, ${EXIT.interrupted} when it was interrupted.`,
+        `Exit status: 0 every case met its expectations, 1 any did not, ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
@@ -72,7 +72,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
         if (flags.again && !flags.continue)
           throw new Error("--again repeats runs of the newest drill, so it needs --continue");
         if (cases.length === 0)
-          throw new Error("all chosen cases are long, and --skip-long leaves them out; remove --skip-long");
+          throw new Error("all chosen cases are long, and --skip-long skips them; remove --skip-long");
         const progress = drillProgress({
           terminal,
           write,
@@ -92,7 +92,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
           progress.close();
           const good = report.runs.filter(passed).length;
           write(
-            `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} broke off before` : ""}: ${folder}/report.html`,
+            `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} aborted earlier` : ""}: ${folder}/report.html`,
           );
           if (signal.aborted) return EXIT.interrupted;
           return good === report.runs.length && good > 0 ? EXIT.ok : EXIT.failed;
@@ -106,9 +106,9 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   registerRecovery(command, run, io.recovery);
 
   declareExitCodes(command.command("report"), { onError: EXIT.failed })
-    .description("write report.html and report.json of a drill again")
-    .argument("[folder]", "of the drill", undefined)
-    .option("--record", `also write ${DRILL_RECORD}, from which docs are made`, false)
+    .description("regenerate a drill's report.html and report.json")
+    .argument("[folder]", "the drill's results folder", undefined)
+    .option("--record", `also write ${DRILL_RECORD}, from which the docs are generated`, false)
     .action(
       run(({ write }, path: string | undefined, { record }: { record: boolean }) => {
         const folder = path === undefined ? ResultFolder.newest() : new ResultFolder(path);
@@ -121,13 +121,13 @@ export function drillCommand(io: DrillDependencies = {}): Command {
     );
 
   declareExitCodes(command.command("clean"), { onError: EXIT.failed })
-    .description("heal the lab and remove what a killed drill left in it")
+    .description("heal the lab and clean up after a killed drill")
     .action(
       run(async ({ env, write }) => {
         const signal = new AbortController().signal;
         const { close } = await openLabScene(env, requireLab(env), { signal, say: write, bare: true });
         await close();
-        write("nothing of a drill is left; check the lab with: npm run gvfx -- lab status");
+        write("cleaned up; check the lab with: npm run gvfx -- lab status");
       }),
     );
   return command;

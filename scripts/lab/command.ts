@@ -29,17 +29,17 @@ export function labCommand(io: LabDependencies = {}): Command {
   const environment = () => loadEnvironment(variables.GVFX_ENV ?? "lab");
   const run = createActionFactory(environment, io);
   const command = declareExitCodes(new Command("lab"), { onError: EXIT.failed }).description(
-    "the whole platform in containers on this machine: the four stacks for real, with doubles for the app, Convex and the exchange",
+    "run the four stacks in local containers, with doubles for the app, Convex and the exchange",
   );
 
   command
     .command("up")
-    .description("build, deploy and wait until all is healthy; continues where an earlier run stopped")
+    .description("build and deploy the lab, and wait until it is healthy; resumes an earlier run")
     .option("--timings", "print how long each step took", false)
     .addOption(
       new Option(
         "--owner <side>",
-        "who runs the worker: nomad always gives it to Nomad, legacy leaves the owner as it is (default: to Nomad, once in a lab's life)",
+        "who runs the worker: nomad always hands it to Nomad, legacy keeps the current owner (default: Nomad, on the first run only)",
       ).choices(SIDES),
     )
     .addHelpText(
@@ -69,7 +69,7 @@ export function labCommand(io: LabDependencies = {}): Command {
   command
     .command("down")
     .description("remove every container, volume, network and state of the lab")
-    .option("--stacks", "first destroy the stacks in reverse order, as on machines that are kept", false)
+    .option("--stacks", "first destroy the stacks in reverse order, as on real machines", false)
     .action(
       run(async ({ env, write }, { stacks }: { stacks: boolean }) => {
         await labDown(env, requireLab(env), { stacks, terminal, write });

@@ -61,8 +61,8 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
     terminal = process.stdin.isTTY && process.stdout.isTTY,
   } = io;
   const run = createActionFactory(environment, io);
-  declareExitCodes(lab.command("exec"), { meanings: "that of the command which was run" })
-    .description("run a command in a machine or in a job's container; its exit status is this one's")
+  declareExitCodes(lab.command("exec"), { meanings: "the command's own" })
+    .description("run a command on a machine or in a job's container")
     .argument("<machine|job>", "for example device, server-1, gvfx-api")
     .argument("<command...>", "after --, for example: -- sh")
     .option("--node <name>", "which node, for a job that runs on several")

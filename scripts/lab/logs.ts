@@ -51,8 +51,7 @@ export async function writeLogs(
   if (options.unit)
     throw new Error(`${job} is a job and has no units; --unit is for server-1, server-2 and the witness`);
   const client = nomad(env, lab);
-  if (!client)
-    throw new Error(`Nomad is not deployed, so ${job} has written nothing; bring the lab up with: npm run lab`);
+  if (!client) throw new Error(`Nomad is not deployed, so ${job} has no logs; bring the lab up with: npm run lab`);
   await jobLogs(job, options, {
     client,
     nodes: machines,
@@ -70,7 +69,7 @@ async function machineLogs(
 ): Promise<void> {
   const { name, role, container } = machine;
   const hasUnits = role === "node" || role === "witness";
-  if (unit && !hasUnits) throw new Error(`${name} runs one program and has no units; leave --unit out`);
+  if (unit && !hasUnits) throw new Error(`${name} runs one program and has no units; remove --unit`);
   const args = hasUnits
     ? [
         ...["exec", container, "journalctl", "--no-pager", "-n", `${tail}`],
@@ -81,7 +80,7 @@ async function machineLogs(
   const status = await engine.follow(args, write, { signal });
   if (status !== 0 && !signal?.aborted)
     throw new Error(
-      `the log of ${name}${unit ? `, unit ${unit},` : ""} could not be read (status ${status}); does it run? npm run gvfx -- lab status`,
+      `the log of ${name}${unit ? `, unit ${unit},` : ""} could not be read (status ${status}); check that it is running: npm run gvfx -- lab status`,
     );
 }
 
@@ -97,11 +96,11 @@ export interface LogsDependencies extends CommandIo {
 export function registerLogs(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {
   lab
     .command("logs")
-    .description("what a machine or a job wrote; of a job also its last failed allocation")
+    .description("show the logs of a machine or a job, including its last failed allocation")
     .argument("<machine|job>", "for example server-1, consul-2, gvfx-api")
-    .option("-f, --follow", "go on with what comes", false)
+    .option("-f, --follow", "follow new output", false)
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(lineCount).default(100))
-    .addOption(new Option("--unit <unit>", "of server-1, server-2 or the witness").choices(LOG_UNITS))
+    .addOption(new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOG_UNITS))
     .action(
       createActionFactory(environment, io, { interrupt: {} })(
         ({ env, write, signal }, name: string, options: Omit<LogOptions, "signal">) =>

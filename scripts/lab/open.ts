@@ -16,7 +16,7 @@ export function registerOpen(lab: Command, environment: () => Environment, io: O
   const run = createActionFactory(environment, io);
   lab
     .command("open")
-    .description("URLs of the UIs and APIs, and how to trust and log in to them")
+    .description("print the URLs of the UIs and APIs, and how to log in")
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(

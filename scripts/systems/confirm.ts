@@ -9,5 +9,5 @@ import { isDisposable } from "./connect";
  */
 export function requireConfirmation(env: Environment, confirm: string | undefined, what: string, inLab: string): void {
   if (!isDisposable(env) && confirm !== env.name)
-    throw new Error(`this ${what}; when that is meant, add --confirm ${env.name}. In the lab: ${inLab}`);
+    throw new Error(`this ${what}.\nFix: add --confirm ${env.name}, or rehearse in the lab: ${inLab}`);
 }

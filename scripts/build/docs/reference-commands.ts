@@ -9,17 +9,17 @@ export function commandsPage(program: Command): string {
   const commands = leaves(program);
   return `# Reference: commands
 
-Each is typed as \`npm run gvfx -- ‹command›\`; \`--help\` after it says more. \`GVFX_ENV\` selects the environment.
+Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`GVFX_ENV\` selects the environment.
 
-| ends with | |
+| exit status | meaning |
 |---|---|
-| ${EXIT.ok} | it is well, or it is done |
-| ${EXIT.failed} | it is not well, or it was refused; where marked ¹, also: it could not be done |
-| ${EXIT.error} | it could not be asked or done |
-| ${EXIT.inconclusive} | nothing is known to be amiss, and not all of it could be seen |
-| ${EXIT.interrupted} | Ctrl-C, SIGTERM or SIGHUP |
+| ${EXIT.ok} | healthy, or done |
+| ${EXIT.failed} | unhealthy, or refused; for commands marked ¹, also any error |
+| ${EXIT.error} | error: the command could not run or finish |
+| ${EXIT.inconclusive} | inconclusive: no problem was found, but some checks could not run |
+| ${EXIT.interrupted} | interrupted by Ctrl-C, SIGTERM or SIGHUP |
 
-| command | |
+| command | purpose |
 |---|---|
 ${commands.map(row).join("\n")}
 `;
@@ -41,7 +41,7 @@ function row(command: Command): string {
     argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,
   );
   const { meanings, onError } = readExitCodes(command);
-  const statuses = meanings && `Ends with ${meanings}.`;
+  const statuses = meanings && `Exit status: ${meanings}.`;
   const mark = !statuses && onError === EXIT.failed ? " ¹" : "";
   const text = [command.description().replace(/\.?$/, "."), statuses].filter(Boolean).join(" ").replaceAll("|", "\\|");
   return `| \`${[name, ...given].join(" ").replaceAll("|", "\\|")}\`${mark} | ${text} |`;

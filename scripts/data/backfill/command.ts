@@ -88,21 +88,19 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   };
 
   const backfillCommand = select(
-    new Command("backfill").description(
-      "brings market data from the exchange by the app's own ingest, pair by pair in bounded calls, and proves the coverage",
-    ),
+    new Command("backfill").description("load market history through the app's ingestion, then verify coverage"),
   )
     .addOption(
-      new Option("--max-batches <n>", "batches of 500 candles of each interval in one call")
+      new Option("--max-batches <n>", "batches of 500 candles per interval and call")
         .argParser(parsePositiveInteger)
         .default(DEFAULT_MAX_BATCHES),
     )
     .addOption(
-      new Option("--max-calls <n>", "calls for one pair, until the window of the environment's coverage is full")
+      new Option("--max-calls <n>", "maximum calls per pair to fill the coverage window")
         .argParser(parsePositiveInteger)
         .default(DEFAULT_MAX_CALLS),
     )
-    .option("--fresh", "begin anew, instead of going on with a backfill that did not end", false)
+    .option("--fresh", "start over instead of resuming an unfinished backfill", false)
     .addOption(yesOption())
     .addHelpText("after", BACKFILL_HELP)
     .action(
@@ -115,7 +113,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
           const api = await opened.api();
           const say = json ? () => undefined : write;
           say(
-            `Backfill of ${pairs.join(", ")} by the API at ${api.address}; what is there is read from ${storeAt(opened.data.address)}`,
+            `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${storeAt(opened.data.address)}`,
           );
           const journal = openJournal(
             join(folder(env), "backfill"),
@@ -155,14 +153,12 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     );
 
   const coverageCommand = select(
-    new Command("coverage").description(
-      "proves from the tables themselves which market data is there: pair by feed, with counts, oldest, newest and gaps",
-    ),
+    new Command("coverage").description("report stored market data by pair and feed: counts, time range and gaps"),
   )
     .addOption(
       new Option(
         "--wait <duration>",
-        "look again until everything passes, for at most so long; for example 20m after the worker was started",
+        "retry for up to this long until all pass, for example 20m after starting the worker",
       ).argParser(parseDuration),
     )
     .addHelpText("after", COVERAGE_HELP)
@@ -190,9 +186,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
 
   function select(command: Command): Command {
     return command
-      .option("--pairs <list>", "these pairs, by commas, instead of the crypto section")
-      .option("--gold", "the gold section besides", false)
-      .addOption(new Option("--side <side>", "whose api and Convex").choices(SIDES).default("nomad"))
+      .option("--pairs <list>", "comma-separated pairs (default: the crypto section)")
+      .option("--gold", "include the gold section", false)
+      .addOption(new Option("--side <side>", "which side's API and Convex to use").choices(SIDES).default("nomad"))
       .option("--json", "print the result as JSON", false);
   }
 }
@@ -210,19 +206,18 @@ function save(folder: string, report: CoverageReport): string {
 }
 
 const FOLLOWED =
-  "Interrupted. A call that was sent goes on in the app; repeat this command, and it follows that call and goes on from there.";
+  "Interrupted. A call in progress continues in the app. Run this command again to wait for it and resume.";
 
 const CREDENTIALS = `
-Reads API_TOKEN (secret app/api-token) for the api, and for the tables that the app's own functions cannot list the
-admin key of Convex: by NOMAD_TOKEN (the cutover operator's suffices), or with Vault by VAULT_TOKEN and VAULT_CACERT;
-for legacy LEGACY_CONVEX_ADMIN_KEY. The lab (GVFX_ENV=lab) needs none.`;
+Reads API_TOKEN (secret app/api-token) and, for tables that the app cannot list, the Convex admin key. They need
+NOMAD_TOKEN (the cutover operator's is enough) or, with Vault, VAULT_TOKEN and VAULT_CACERT.
+For legacy, set LEGACY_CONVEX_ADMIN_KEY. The lab needs no credentials.`;
 const BACKFILL_HELP = `${CREDENTIALS}
 
-Safe to interrupt and to repeat: it goes on where it was. A call whose answer is lost is followed in the app's own records.
-Exit status: 0 when everything was brought and the coverage passes, 1 when a pair failed or the coverage does, 2 when it
-could not be asked or judged, 130 when interrupted.`;
+Safe to interrupt: run it again to resume. If a response is lost, the call is tracked in the app's own records.
+Exit status: 0 complete and coverage passed, 1 a pair or the coverage failed, 2 error or inconclusive, 130 interrupted.`;
 const COVERAGE_HELP = `${CREDENTIALS}
 
-What must be there is in the environment (coverage). Feeds without a past are judged over coverage.live, in which the
-worker must have run. It only reads.
-Exit status: 0 when all pass, 1 when one fails, 2 when one could not be judged and none fails, 130 when interrupted.`;
+Read-only. The environment's coverage field defines what is required. Feeds without history are checked over
+coverage.live, during which the worker must have run.
+Exit status: 0 all passed, 1 any failed, 2 error or inconclusive, 130 interrupted.`;

@@ -60,19 +60,17 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     new Option(flags, description).choices(SIDES).makeOptionMandatory();
 
   const exportCommand = new Command("export")
-    .description(
-      "export a running Convex to a snapshot file, with its stored files, by the real convex CLI, and check the file",
-    )
-    .addOption(side("--from <side>", "whose Convex"))
+    .description("export Convex and its stored files to a snapshot, and validate it")
+    .addOption(side("--from <side>", "which side's Convex"))
     .option(
       "--out <file>",
-      "the file to write; it must not exist (default: .gvfx/<environment>/data/snapshots/<side>-<time>.zip)",
+      "output file; must not exist (default: .gvfx/<environment>/data/snapshots/<side>-<time>.zip)",
     )
-    .option("--without-files", "leave the stored files out; such a snapshot cannot restore all data", false)
+    .option("--without-files", "omit stored files; the snapshot is then incomplete", false)
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      `${CREDENTIALS}\n\nExit status: 0 when the file is sound, 1 when it is not, 2 when it could not be exported, 130 when interrupted.`,
+      `${CREDENTIALS}\n\nExit status: 0 valid snapshot, 1 invalid snapshot, 2 export failed, 130 interrupted.`,
     )
     .action(
       run(async (task, { from, out, withoutFiles }: ExportFlags) => {
@@ -89,27 +87,21 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         printResult(
           { environment: env.name, side: from, ...report },
           () =>
-            `${textSnapshot(report)}${problems.length > 0 ? `\nThe file was written, but is not sound:\n${textProblems(problems)}` : ""}`,
+            `${textSnapshot(report)}${problems.length > 0 ? `\nThe file was written, but is invalid:\n${textProblems(problems)}` : ""}`,
         );
         return problems.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
 
   const importCommand = new Command("import")
-    .description(
-      "replace everything in a running Convex by a snapshot file that was checked first, close the runs that it left running, and compare",
-    )
+    .description("validate a snapshot, replace all data in Convex with it, and verify the result")
     .argument("<file>", "the snapshot")
-    .addOption(side("--to <side>", "whose Convex"))
-    .option(
-      "--replace-everything",
-      "you state that everything in the target may be lost; without this option a target that is not empty is refused",
-      false,
-    )
-    .option("--without-files", "take a snapshot that was exported without stored files", false)
+    .addOption(side("--to <side>", "which side's Convex"))
+    .option("--replace-everything", "discard the target's data; required unless it is empty", false)
+    .option("--without-files", "accept a snapshot that was exported without stored files", false)
     .option(
       "--accept-mixed-numbers",
-      "you state that the app itself writes both int64 and fractions to one field; otherwise such a snapshot is refused, as changed by a JSON tool",
+      "accept fields that mix int64 and floats; otherwise they count as damage by a JSON tool",
       false,
     )
     .option(
@@ -117,14 +109,12 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       "do not close ingestion runs that are marked as running; they block new ones until the app times them out",
       false,
     )
-    .option("--by-cli", "upload with the real convex CLI, which cannot resume an interrupted upload", false)
+    .option("--by-cli", "upload with the convex CLI, which cannot resume an interrupted upload", false)
     .addOption(yesOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      `${CREDENTIALS}\n${IMPORT_NOTES}\n` +
-        `\nExit status: 0 when the target has what the snapshot has, 1 when not or when it was refused, ` +
-        `2 when it could not be done, 130 when interrupted.`,
+      `${CREDENTIALS}\n${IMPORT_NOTES}\n\nExit status: 0 the target matches the snapshot, 1 mismatch or refused, 2 error, 130 interrupted.`,
     )
     .action(
       run(async (task, file: string, options: ImportFlags) => {
@@ -139,7 +129,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         if (report.problems.length > 0) {
           printResult(
             { environment: env.name, side: to, imported: false, snapshot: report },
-            () => `Nothing was imported: ${file} is not sound.\n${textProblems(report.problems)}`,
+            () => `Nothing was imported: ${file} is invalid.\n${textProblems(report.problems)}`,
           );
           return EXIT.failed;
         }
@@ -150,7 +140,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
             throw new UserError(
               `Convex of ${to} at ${instance.access.address} is not empty, and an import replaces everything. ` +
                 `It has ${textContents(contents)}. ` +
-                `Nothing was changed. If all of it may be lost, add --replace-everything; to keep a copy first: ` +
+                `Nothing was changed.\nFix: add --replace-everything to discard this data; to keep a copy first: ` +
                 `gvfx data export --from ${to}`,
             );
         };
@@ -171,16 +161,11 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     );
 
   const closeRuns = new Command("close-runs")
-    .description(
-      "fail the ingestion runs that are marked as running; only while no worker writes to that Convex, or the worker's own run fails too",
-    )
-    .addOption(side("--on <side>", "whose Convex"))
+    .description("mark running ingestion runs as failed; stop the worker first, or its run fails too")
+    .addOption(side("--on <side>", "which side's Convex"))
     .addOption(yesOption())
     .option("--json", "print the result as JSON", false)
-    .addHelpText(
-      "after",
-      `${CREDENTIALS}\n\nExit status: 0 when none is left, 1 when some could not be closed, 2 when it could not be done.`,
-    )
+    .addHelpText("after", `${CREDENTIALS}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
     .action(
       run(async (task, { on, yes }: { readonly on: Side; readonly yes: boolean }) => {
         const { instance } = await openSide(task.connection, on, convexOf(task));
@@ -191,27 +176,22 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     );
 
   const adminKey = new Command("admin-key")
-    .description(
-      "make the Convex admin key from the instance secret, say whether it is accepted, and keep it in the secret store",
-    )
+    .description("derive the Convex admin key from the instance secret, check it, and optionally store it")
     .addOption(
-      new Option("--side <side>", "whose Convex; legacy's key is taken from its host, never stored")
+      new Option("--side <side>", "which side's Convex; legacy's key is read from its host and never stored")
         .choices(SIDES)
         .default("nomad"),
     )
     .option("--store", "write it to the secret store, so its readers need no access to the instance secret", false)
-    .option("--show", "print it on standard output; without this it is never shown", false)
-    .addHelpText(
-      "after",
-      `${CREDENTIALS}\n\nExit status: 0 when Convex accepts it, 1 when it refuses it, 2 when it could not be made or asked.`,
-    )
+    .option("--show", "print the key to standard output", false)
+    .addHelpText("after", `${CREDENTIALS}\n\nExit status: 0 Convex accepts the key, 1 Convex rejects it, 2 error.`)
     .action(
       run(async (task, { side: of, store, show }: AdminKeyFlags) => {
         const { connection, say, logError, write } = task;
         const storeName = secretStoreName(task.env);
         if (of === "legacy" && store)
           throw new Error(
-            "legacy's key is not kept in the secret store: it is made on its host (legacy.commands.convexAdminKey), or given in LEGACY_CONVEX_ADMIN_KEY; leave --store out",
+            "legacy's key is never stored: it comes from legacy.commands.convexAdminKey or LEGACY_CONVEX_ADMIN_KEY.\nFix: remove --store",
           );
         const found = of === "nomad" ? await keys(connection).read() : undefined;
         const access = await open(connection, of);
@@ -238,8 +218,8 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         if (tables instanceof Error) {
           logError(
             `Convex of ${of} at ${access.address} refuses the ${whose}: ` +
-              `it runs with another name or secret than the key was made from` +
-              (of === "nomad" ? `; deploy it with the secret that is in ${storeName}` : ""),
+              `the key was derived from a different instance name or secret` +
+              (of === "nomad" ? `.\nFix: deploy Convex with the secret stored in ${storeName}` : ""),
           );
           return EXIT.failed;
         }
@@ -253,19 +233,18 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
 function textRuns({ closed, withoutId }: ClosedRuns): string {
   const left =
     withoutId.length > 0
-      ? `\n${withoutId.length} running runs have no id by which the app could close them, so they stay open: ${withoutId.slice(0, 5).join(", ")}`
+      ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
       : "";
   if (closed === 0 && left === "") return "No ingestion run had to be closed.";
-  return `Ingestion runs closed: ${closed}. They were marked as running, and are ended now ("${CLOSED_SUMMARY}").${left}`;
+  return `Ingestion runs closed: ${closed}. They were still marked as running ("${CLOSED_SUMMARY}").${left}`;
 }
 
 const CREDENTIALS = `
-Nomad's admin key comes from the secret store: by NOMAD_TOKEN (the cutover operator's reads it, the operator's also stores
-it), or with Vault by VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or what legacy.commands.convexAdminKey prints on its host by ssh.
-The lab (GVFX_ENV=lab) needs none: its credentials are in its states.`;
+The platform's admin key comes from the secret store, with NOMAD_TOKEN (the cutover operator's to read, the operator's
+to store) or, with Vault, VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or the output of
+legacy.commands.convexAdminKey over SSH. The lab needs no credentials.`;
 
 const IMPORT_NOTES = `
 A snapshot has no functions, schema, environment variables or scheduled functions: see gvfx data move.
-Ids and creation times stay. Runs that were running when the snapshot was made are ended with the summary
-"closed by data import": the app starts no second run of a feed. After an interruption at any point, the
-same command resumes the upload, or waits for the running import.`;
+Ids and creation times are preserved. Ingestion runs that the snapshot marks as running would block their feeds, so they
+are closed with the summary "closed by data import". After an interruption, run the same command to resume.`;

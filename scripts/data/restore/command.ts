@@ -59,35 +59,31 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
   return [
     new Command("backups")
       .description("show the recoverable ranges, the current lag, and the base backups")
-      .option("--from <place>", "local (the node with the newest backups), the name of a node, or s3", "local")
-      .option("--all", "every base backup (default: the newest ones)", false)
-      .option("--json", "print it as JSON", false)
-      .addHelpText(
-        "after",
-        `${CREDENTIALS}\nExit status: 0 when there is a restore point, 1 when there is none, 2 when it could not be asked.`,
-      )
+      .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
+      .option("--all", "list every base backup, not only the newest", false)
+      .option("--json", "print the result as JSON", false)
+      .addHelpText("after", `${CREDENTIALS}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
       .action(act(listAction)),
     new Command("restore")
-      .description(
-        "restore a backup beside what is there, prove it by counts and hashes, and put it in place if so asked",
-      )
+      .description("restore and verify a backup, alongside the live data or in place")
       .option(
         "--at <time>",
-        'the newest recovery point that is not after this time: "2026-11-26T03:00Z", "2026-11-26 03:00", or an age such as "2h" (default: the newest)',
+        'the last recovery point at or before this time: "2026-11-26T03:00Z", "2026-11-26 03:00", or an age such as "2h" (default: the newest)',
       )
       .addOption(
-        new Option("--snapshot <id>", "this snapshot; with --to <time>, the base backup to replay from").conflicts(
-          "at",
-        ),
+        new Option(
+          "--snapshot <id>",
+          "the snapshot to restore; with --to <time>, the base backup to replay from",
+        ).conflicts("at"),
       )
       .option(
         "--to <time|node>",
-        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), or the app node (default: the data node; a rehearsal: where the backups are); may be given once for each',
+        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), or the app node (default: the data node; with --rehearse, the backup node); give it twice for both',
         (value: string, earlier: readonly string[] = []) => [...earlier, value],
       )
-      .option("--from <place>", "local (the node with the newest backups), the name of a node, or s3", "local")
+      .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
       .addOption(
-        new Option("--beside", "into a folder beside the volumes, and leave it there (default)").conflicts([
+        new Option("--beside", "restore into a folder alongside the volumes (default)").conflicts([
           "inPlace",
           "rehearse",
         ]),
@@ -95,48 +91,50 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--in-place",
-          "then stop the app and the data plane, put it in place, and start the data plane; the app only by --start",
+          "also stop the app and the data plane, swap the data in, and start the data plane; the app stays stopped until --start",
         ).conflicts(["beside", "rehearse"]),
       )
       .addOption(
-        new Option("--rehearse", "then remove it: measures recovery point and recovery time").conflicts([
+        new Option("--rehearse", "restore, measure RPO and RTO, and remove the result").conflicts([
           "beside",
           "inPlace",
           "at",
           "snapshot",
         ]),
       )
-      .option("--confirm <environment>", "the environment's name; --in-place, --undo and --discard-old ask for it")
-      .option("--plan", "say what would be done, and do nothing", false)
+      .option("--confirm <environment>", "environment name; required by --in-place, --undo and --discard-old")
+      .option("--plan", "show the plan and change nothing", false)
       .addOption(
         new Option(
           "--undo",
-          "put back what the last restore in place kept aside, or what one that broke off had moved; the app stays stopped",
+          "revert the last in-place restore, finished or interrupted; the app stays stopped",
         ).conflicts(["beside", "inPlace", "rehearse"]),
       )
       .addOption(
-        new Option(
-          "--start",
-          "start the data plane's jobs as they are registered, then those of the app that are stopped",
-        ).conflicts(["beside", "inPlace", "rehearse", "undo"]),
+        new Option("--start", "start the registered data-plane jobs, then the stopped app jobs").conflicts([
+          "beside",
+          "inPlace",
+          "rehearse",
+          "undo",
+        ]),
       )
       .addOption(
         new Option(
           "--discard-old",
-          "remove what restores left on the node: kept aside, and restored beside; with --beside, only the latter",
+          "delete the old data and the restored folders from the node; with --beside, only the restored folders",
         ).conflicts(["inPlace", "rehearse", "undo", "start"]),
       )
       .addOption(
         new Option(
           "--take-over <run>",
-          "go on although this run, which is dead, is written down on the node; the refusal names it",
+          "take over the node's lock from this dead run, which the refusal names",
         ).conflicts("start"),
       )
       .option("-y, --yes", "continue even if the claims cannot be read; --confirm implies it", false)
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",
-        `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 when it is proven, 1 when it is not or the plan was refused, 2 when there is no such recovery point, it broke off or could not be asked, 130 when interrupted.`,
+        `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 verified, 1 not verified or refused, 2 no such recovery point or another error, 130 interrupted.`,
       )
       .action(
         act((given, flags: RestoreFlags) => {
@@ -149,13 +147,10 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         }),
       ),
     new Command("fingerprint")
-      .description("count and hash every table of the Postgres that runs, as a restore's report does: to compare them")
-      .option("--node <node>", "where it runs (default: the data node)")
-      .option("--json", "print it as JSON", false)
-      .addHelpText(
-        "after",
-        "\nWhat is written meanwhile shows: stop the writers for an exact comparison.\nExit status: 0 when it answered, 2 when not.",
-      )
+      .description("count and hash every live Postgres table, to compare with a restore report")
+      .option("--node <node>", "the node that runs Postgres (default: the data node)")
+      .option("--json", "print the result as JSON", false)
+      .addHelpText("after", "\nStop the writers for an exact comparison.\nExit status: 0 done, 2 error.")
       .action(act(fingerprintAction)),
   ];
 }
@@ -173,7 +168,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
     throw new ProblemError(
       "conflicting-time",
       { other },
-      `--to <time> cannot be used with ${other}. Nothing was changed.\nFix: leave out one of them`,
+      `--to <time> cannot be used with ${other}. Nothing was changed.\nFix: remove one of them`,
     );
   return options;
 }
@@ -182,7 +177,7 @@ const RESTORE_HELP = `
 Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. docs/guides/restore.md is the runbook.`;
 
 const CREDENTIALS = `
-Reads the backups' key from the secret store, by NOMAD_TOKEN (the operator's), or with Vault by VAULT_TOKEN and
-VAULT_CACERT. While the store is down, export BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
-(for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). In place: NOMAD_TOKEN and NOMAD_CACERT.
-The lab (GVFX_ENV=lab) needs none: its credentials are in its states.`;
+Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and
+VAULT_CACERT. If the store is down, export BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
+(for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). An in-place restore needs NOMAD_TOKEN and NOMAD_CACERT.
+The lab needs no credentials.`;

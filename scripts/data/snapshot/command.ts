@@ -42,17 +42,15 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
   const against = (what: string): Option => new Option("--against <side>", what).choices(SIDES);
 
   const validate = new Command("validate")
-    .description(
-      "check a snapshot file to the last byte, offline; with --against, also what a running Convex has of it",
-    )
+    .description("validate a snapshot offline; with --against, also compare it with a running Convex")
     .argument("<file>", "the zip file that gvfx data export or convex export wrote")
     .addOption(
-      against("whose Convex it is compared with: counts, sampled documents, every stored file, every model artefact"),
+      against("compare with this side's Convex: counts, sampled documents, all stored files and model artefacts"),
     )
-    .option("--without-files", "a snapshot that was exported without stored files is well", false)
+    .option("--without-files", "accept a snapshot that was exported without stored files", false)
     .option(
       "--accept-mixed-numbers",
-      "the app writes int64 and floats with a fraction to one field by itself; otherwise that is the mark of a JSON tool",
+      "accept fields that mix int64 and floats; otherwise they count as damage by a JSON tool",
       false,
     )
     .option("--json", "print the report as JSON", false)
@@ -77,12 +75,10 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
     );
 
   const diff = new Command("diff")
-    .description(
-      "what two snapshots have otherwise, table by table, to the byte; or a snapshot and a running Convex, which is exported for it",
-    )
+    .description("compare a snapshot byte for byte with another, or with a new export of Convex")
     .argument("<file>", "the first snapshot")
     .argument("[other]", "the second snapshot")
-    .addOption(against("instead of a second file: whose Convex"))
+    .addOption(against("compare with this side's Convex instead of a second file"))
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", DIFF_NOTES)
     .action(
@@ -90,7 +86,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
         read(task, async () => {
           if ((other === undefined) === (side === undefined))
             throw new Error(
-              "gvfx data diff compares a snapshot with one other thing: give a second file, or --against legacy|nomad",
+              "exactly one comparison target is needed.\nFix: give either a second file or --against legacy|nomad",
             );
           const diffs =
             side === undefined
@@ -109,18 +105,17 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
 const differs = ({ added, removed, changed }: TableDiff): boolean => added + removed + changed > 0;
 
 function textValidated(snapshot: string, problems: string, side: Side | undefined): string {
-  if (problems === "") return `${snapshot}\nThe snapshot is sound.`;
+  if (problems === "") return `${snapshot}\nThe snapshot is valid.`;
   return `${snapshot}\n\nThe snapshot must not be imported:\n${problems}${side === undefined ? "" : `\nIt was not compared with Convex of ${side}.`}`;
 }
 
 const VALIDATE_NOTES = `
-Offline it checks the archive (every byte belongs to something, CRC-32 of every member), the list of tables, every
-line (one JSON object in Convex's notation), _id (there, and there once), _creationTime, the kinds of numbers, and
-every stored file against its row (SHA-256, size, none missing, none surplus).
-Not to be seen offline: rows that were taken out together with their place in an archive that was packed anew, and
-int64 that were floats in a field whose every float was whole, when no _creationTime is whole.
-Exit status: 0 when nothing is wrong, 1 when something is, 2 when it could not be read, 130 when interrupted.`;
+Checks the archive (no stray bytes, CRC-32 of every member), the table list, every line (one object in Convex's JSON),
+_id (present and unique), _creationTime, number types, and stored files against their rows (SHA-256, size, none missing
+or extra). Offline it cannot detect rows removed from a repacked archive, or floats turned into int64 in a field of
+whole numbers when no _creationTime is whole.
+Exit status: 0 valid, 1 invalid, 2 unreadable, 130 interrupted.`;
 
 const DIFF_NOTES = `
-Added is what only the second has, removed what only the first has. Stored files are the table _storage.
-Exit status: 0 when both have the same, 1 when not, or when a snapshot is damaged, 2 when it could not be read, 130 when interrupted.`;
+Added rows are only in the second snapshot, removed rows only in the first. Stored files are the table _storage.
+Exit status: 0 identical, 1 different or damaged, 2 unreadable, 130 interrupted.`;

@@ -23,7 +23,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
   const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } = io;
   const run = createActionFactory(environment, io);
   const command = declareExitCodes(new Command("hcp"), { onError: EXIT.failed }).description(
-    "HCP Terraform, where an environment keeps its states there",
+    "set up HCP Terraform as the state backend",
   );
   /** @param may what the token must be good for */
   const login = (
@@ -33,29 +33,27 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
     const { backend } = env;
     if (backend.kind !== "hcp")
       throw new Error(
-        `"${env.name}" keeps its states in files; for HCP Terraform write backend: { kind: "hcp", hostname, organization, project, workspacePrefix } in its environment file`,
+        `"${env.name}" uses local state files.\nFix: set backend: { kind: "hcp", hostname, organization, project, workspacePrefix } in its environment file`,
       );
     const token = (variables.TFE_TOKEN || variables[hostTokenVariable(backend.hostname)])?.trim();
     if (!token)
       throw new Error(
-        `TFE_TOKEN is not set: a token of ${backend.organization} at ${backend.hostname} that ${may} (a team's, or a user's)`,
+        `TFE_TOKEN is not set.\nFix: export a team or user token of ${backend.organization} at ${backend.hostname} that ${may}`,
       );
     return { backend, token };
   };
   declareExitCodes(command.command("init"), {
-    meanings: "0 all is there, 1 variables are missing, 2 with --plan when something would be changed",
+    meanings: "0 complete, 1 variables are missing, 2 --plan found changes",
   })
-    .description(
-      "make project and workspaces, share states in the direction of the stacks, let applies of foundation and data-plane make runs, give variables",
-    )
-    .requiredOption("--agent-pool <name>", "whose agents are on the tailnet")
-    .option("--plan", "say what would be done, and do nothing", false)
+    .description("create the project, workspaces, state sharing, run triggers and variables")
+    .requiredOption("--agent-pool <name>", "an agent pool on the tailnet")
+    .option("--plan", "show the plan and change nothing", false)
     .addHelpText(
       "after",
       "\nReads TFE_TOKEN: a token that may manage workspaces. " +
-        "Credentials of runs are taken from variables of this shell, for each\n" +
-        "workspace HCP_<STACK>_<KEY>, for example HCP_APP_NOMAD_TOKEN; what is there is left as it is.\n" +
-        "Exit status: 0 when all is there, 1 when variables are missing, 2 with --plan when something would be changed.",
+        "Run credentials are read from this shell as\n" +
+        "HCP_<STACK>_<KEY>, for example HCP_APP_NOMAD_TOKEN. Existing variables are kept.\n" +
+        "Exit status: 0 complete, 1 variables are missing, 2 --plan found changes.",
     )
     .action(
       run(async (task, { agentPool, plan }: { readonly agentPool: string; readonly plan: boolean }) => {
@@ -76,7 +74,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           );
         write(
           changes === 0
-            ? "everything else is as it must be"
+            ? "everything else is up to date"
             : `${pluralize(changes, "change")} ${plan ? "would be " : ""}made`,
         );
         return plan && changes > 0 ? 2 : missing.length > 0 ? EXIT.failed : EXIT.ok;
@@ -84,18 +82,16 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
     );
   command
     .command("move-state")
-    .description(
-      "move the states that were kept in files to their workspaces; can be repeated, and overwrites no other state",
-    )
+    .description("migrate local state files to their workspaces; safe to repeat, and overwrites no other state")
     .option(
       "--from <folder>",
-      "where they are, when neither Terraform remembers it nor it is .gvfx/state/<environment>",
+      "folder of the state files (default: the previous backend's, or .gvfx/state/<environment>)",
     )
     .addHelpText(
       "after",
       "\nReads TFE_TOKEN: a token that may write the workspaces' states. " +
-        "The workspaces are made by `gvfx hcp init`.\n" +
-        "An old file gets the ending .moved once its workspace has given the same state back.",
+        "Create the workspaces first, with `gvfx hcp init`.\n" +
+        "Each file gets the suffix .moved once its state has been read back from the workspace.",
     )
     .action(
       run(async (task, { from }: { readonly from?: string }) => {
@@ -110,7 +106,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           init: `${gvfx} hcp init --agent-pool <name>`,
           say: write,
         }).catch(refusedTo(backend));
-        if (states.length === 0) write("no state is in a file any more");
+        if (states.length === 0) write("no local state files are left to move");
         const left = findLeftoverStateFiles(env, from);
         if (left.length > 0)
           write(
@@ -126,7 +122,7 @@ function refusedTo({ organization }: HcpBackend): (error: unknown) => never {
   return (error) => {
     if (error instanceof UnexpectedResponse && [401, 403, 404].includes(error.status))
       throw new Error(
-        `${error.message}: TFE_TOKEN is not one of ${organization}, or may not do this (it answers 404 to who may not see)`,
+        `${error.message}: TFE_TOKEN does not belong to ${organization}, or lacks permission (HCP Terraform responds with 404 to unauthorized requests)`,
         { cause: error },
       );
     throw error;

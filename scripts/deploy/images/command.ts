@@ -73,12 +73,12 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
   });
 
   const command = declareExitCodes(new Command("images"), { onError: EXIT.failed }).description(
-    "the app's images from a commit to the registry, and the digests that a deploy takes",
+    "build and push images, and pin their digests",
   );
   const sourced = (of: Command): Command =>
     of
       .requiredOption("--source <checkout>", "the app's checkout; its commit is the tag")
-      .addOption(new Option("--only <role...>", "some of them").choices(APP_ROLES))
+      .addOption(new Option("--only <role...>", "only these images").choices(APP_ROLES))
       .option("--allow-dirty", "accept uncommitted changes, and mark them in the tag", false);
 
   /** Pins the digests in the lock file, and says how to see what a deploy would change. */
@@ -88,20 +88,20 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
     const pinned = [...entries].map(([role, { digest, source }]) => [
       role,
       `${env.images[role]}@${digest}`,
-      `(${source})${changed.includes(role) ? "" : ", as before"}`,
+      `(${source})${changed.includes(role) ? "" : ", unchanged"}`,
     ]);
     write(formatTable(pinned).join("\n"));
     write(
       changed.length === 0
         ? `${file} has these digests already`
-        : `${file} has changed: review it, commit it, and see what a deploy does: gvfx diff`,
+        : `${file} has changed: review and commit it, then check the plan: gvfx diff`,
     );
   };
 
   sourced(command.command("build"))
     .description("build the app's images from a checkout, tagged by its commit")
-    .option("--ca-file <file>", "authorities to trust while packages are downloaded, where a proxy signs TLS anew")
-    .option("--build-arg <KEY=value...>", "TORCH=cpu, FONTS=system, another base, UV_SYNC_ARGS, UV_VERSION")
+    .option("--ca-file <file>", "CA certificates for package downloads behind a TLS-intercepting proxy")
+    .option("--build-arg <KEY=value...>", "TORCH=cpu, FONTS=system, a base image, UV_SYNC_ARGS, UV_VERSION")
     .action(
       run(async ({ env, write, logError, now }, given: BuildFlags) => {
         const { source, only = APP_ROLES, allowDirty, caFile, buildArg = [] } = given;
@@ -124,18 +124,18 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
             `tv-goldviewfx-${APP[role]}:${tag}`,
             `${env.images[role]}:${tag}`,
           ]);
-          if (status !== 0) throw new Error(`the built image of ${role} is not in the engine: ${stderr.trim()}`);
+          if (status !== 0) throw new Error(`the built image of ${role} is not in the Docker daemon: ${stderr.trim()}`);
           write(`${env.images[role]}:${tag}`);
         }
       }),
     );
 
   sourced(command.command("push"))
-    .description("push the built images, check that the registry has them, and pin them in the lock file")
+    .description("push the built images, verify them in the registry, and pin their digests")
     .addHelpText(
       "after",
       "\nA tag in the registry is never moved to another image. " +
-        "A push that breaks is tried again.\n" +
+        "A failed push is retried.\n" +
         "Uses the credentials of `docker login`. For gvfx's own requests, REGISTRY_USERNAME, REGISTRY_PASSWORD and REGISTRY_CACERT override them.\n" +
         "Nothing is pinned unless all images are pushed.",
     )
@@ -151,7 +151,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
 
   command
     .command("resolve")
-    .description("pin the digest that a tag has in the registry now")
+    .description("pin a tag's current digest")
     .argument("<role=tag...>", `for example postgres=17-bookworm; roles: ${IMAGE_ROLES.join(", ")}`)
     .action(
       run(async (task, given: readonly string[]) => {
@@ -166,7 +166,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
           }),
         ).catch((error: Error) => {
           throw new Error(
-            `${error.message}. Nothing was pinned. Only a deploy needs the digest; repeat this where the registry answers`,
+            `${error.message}. Nothing was pinned. Only a deploy needs the digest; run this again where the registry is reachable`,
             { cause: error },
           );
         });
@@ -183,8 +183,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
 
   command
     .command("mirror")
-    .description("copy a third-party image by its digest to the repository that the environment names, and pin it")
-    .addOption(new Option("--role <role>", "which image").choices(IMAGE_ROLES).makeOptionMandatory())
+    .description("copy a third-party image to your registry by digest, and pin it")
+    .addOption(new Option("--role <role>", "the image's role").choices(IMAGE_ROLES).makeOptionMandatory())
     .requiredOption("--from <image@digest>", "for example ghcr.io/get-convex/convex-backend@sha256:…")
     .addHelpText(
       "after",
@@ -234,9 +234,9 @@ function wantedOf(text: string): { readonly role: ImageRole; readonly tag: strin
   const container = CONTAINER_KEYS.find((key) => key === text);
   const [role, tag = container && containerOf(container).tag, ...rest] = text.split("=");
   if (!tag || rest.length > 0)
-    throw new Error(`"${text}" is no role with a tag; write for example postgres=17-bookworm`);
+    throw new Error(`"${text}" is not in the form role=tag; write for example postgres=17-bookworm`);
   if (!(IMAGE_ROLES as readonly string[]).includes(role))
-    throw new Error(`${role} is no image of the platform; roles: ${IMAGE_ROLES.join(", ")}`);
+    throw new Error(`unknown image role ${role}; roles: ${IMAGE_ROLES.join(", ")}`);
   return { role: role as ImageRole, tag };
 }
 

@@ -43,7 +43,7 @@ interface InitOptions extends Answers {
 
 export function initCommand(dependencies: InitDependencies = {}): Command {
   const command = new Command("init")
-    .description("write the environment file for your machines; changes none of them")
+    .description("discover your machines and write the environment file; changes no machine")
     .option("--name <name>", "the environment's name; the file is gvfx.<name>.ts", parseName, DEFAULT_ENVIRONMENT);
   for (const [flag, subject] of Object.values(QUESTIONS)) command.option(flag, subject);
   return command

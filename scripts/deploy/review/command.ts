@@ -28,15 +28,15 @@ interface CommentFlags {
 export function reviewCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createActionFactory(environment, io);
   const command = declareExitCodes(new Command("review"), { onError: EXIT.failed }).description(
-    "for a pipeline: which stacks a change touches, and the one comment of its pull request",
+    "for CI: list changed stacks and comment on a pull request",
   );
 
   command
     .command("touched")
-    .description("print the stacks whose synthesized text differs, as a JSON list")
-    .argument("<before>", "folder that a synth wrote before the change")
-    .argument("[after]", "and after it; the environment's own folder when none is named")
-    .option("--of <stacks>", "only these of them, separated by commas", STACK_IDS.join(","))
+    .description("print the stacks whose synthesized output differs, as a JSON list")
+    .argument("<before>", "synth output before the change")
+    .argument("[after]", "synth output after the change (default: the environment's)")
+    .option("--of <stacks>", "only these stacks, comma-separated", STACK_IDS.join(","))
     .action(
       run(({ env: { name }, write }, before: string, after: string | undefined, { of }: { readonly of: string }) => {
         const asked: readonly string[] = listOf(of);
@@ -52,20 +52,16 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
 
   command
     .command("comment")
-    .description("write the comment of a pull request, over the one that is there")
-    .argument("[diffs...]", "files with what gvfx diff --json printed; one that is not there, or empty, is left out")
-    .requiredOption("--number <n>", "number of the pull request")
-    .option("--revision <text>", "what was planned: a commit")
+    .description("create or update the plan comment on a pull request")
+    .argument("[diffs...]", "output files of `gvfx diff --json`; missing and empty files are skipped")
+    .requiredOption("--number <n>", "pull request number")
+    .option("--revision <text>", "the planned commit")
     .option(
       "--stacks <ids>",
-      "stacks that the change touches, as a JSON list or separated by commas; without any, only a comment that is there is changed",
+      "changed stacks, as a JSON list or comma-separated; if empty, only an existing comment is updated",
       "[]",
     )
-    .option(
-      "--absent <text>",
-      "what is said of a touched stack that no file tells of",
-      "its plan was not made: see the run of this workflow",
-    )
+    .option("--absent <text>", "text for a changed stack that has no diff file", "not planned: see the workflow run")
     .addHelpText("after", "\nReads GITHUB_TOKEN and GITHUB_REPOSITORY, and GITHUB_API_URL for an Enterprise server.")
     .action(
       run(async ({ env: { name }, variables, write }, files: readonly string[], flags: CommentFlags) => {
@@ -102,7 +98,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
           text,
           !none,
         );
-        write(url ?? "no stack is touched, and there is no comment to change");
+        write(url ?? "no stack changed, and there is no comment to update");
       }),
     );
   return command;

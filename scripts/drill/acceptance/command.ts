@@ -37,21 +37,19 @@ interface Drill {
 const DRILLS: readonly Drill[] = [
   {
     name: "failover",
-    description:
-      "empty the app node without the data, then the worker's node: api, frontend, rl-service and worker must run on the other one, and users be served",
+    description: "drain the app node without data, then the worker's node, and check that the app fails over",
     run: failover,
   },
   {
     name: "data-plane",
-    description:
-      "restart Postgres, MinIO and Convex in turn under reads and writes: both go on, and nothing that was acknowledged is lost",
+    description: "restart Postgres, MinIO and Convex under load, and check that no acknowledged write is lost",
     run: (world, say, signal, held) =>
       dataPlane(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
   },
   {
     name: "inference",
     description:
-      "lose an app node during inference and training (lab only): inference goes on, and a call that is lost is not repeated",
+      "kill an app node during inference and training (lab only): inference must continue, and no lost call be retried",
     labOnly: true,
     run: inference,
   },
@@ -63,7 +61,7 @@ export function acceptanceDrillCommands(environment: () => Environment, io: Dril
   return DRILLS.map(({ name, description, labOnly, run }) =>
     new Command(name)
       .description(description)
-      .option("--confirm <environment>", "name of the environment, outside of a lab: users are on it")
+      .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
       .addOption(yesOption())
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
@@ -75,7 +73,7 @@ export function acceptanceDrillCommands(environment: () => Environment, io: Dril
             const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
             if (labOnly && !isDisposable(env))
               throw new Error(`this drill kills a machine, so it runs only in a lab: ${inLab}`);
-            requireConfirmation(env, confirm, `takes parts of "${env.name}" away while users are on it`, inLab);
+            requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, inLab);
             const opened = await world(connection, signal);
             return withClaim({ ...task, yes }, "drill", (ended, held) => run(opened, say, ended, held));
           },
@@ -85,7 +83,7 @@ export function acceptanceDrillCommands(environment: () => Environment, io: Dril
 }
 
 const HELP = `
-It needs an environment that is well, with users sent to Nomad, and leaves it so: what it closed it opens again, also when
-it is interrupted. Outside of a lab it reads NOMAD_TOKEN (the management token), NOMAD_CACERT, and what gvfx smoke reads.
-Writes a report with a timeline below .gvfx/<environment>/acceptance.
-Exit status: 0 when all passed, 1 when any failed, 2 when it could not be asked or was not confirmed, 130 when interrupted.`;
+Needs a healthy environment with traffic on Nomad, and reverts its changes, also when interrupted.
+Outside a lab it reads NOMAD_TOKEN (the management token), NOMAD_CACERT, and the credentials of \`gvfx smoke\`.
+Writes a report with a timeline to .gvfx/<environment>/acceptance.
+Exit status: 0 all passed, 1 any failed, 2 error or not confirmed, 130 interrupted.`;

@@ -27,15 +27,15 @@ export function registerAccess(
 ): void {
   drill
     .command("access")
-    .description("who reaches what on the tailnet, by real connections, beside what the policy says")
-    .option("--json", "for programs")
+    .description("test tailnet access against the policy, with real connections")
+    .option("--json", "print the result as JSON")
     .addHelpText(
       "after",
       `
-Connections are opened and closed again: nothing is sent, and nothing is changed.
-In a lab from every member, elsewhere from this machine and from those that one may log in to.
-TCP alone: a denied UDP packet and one that nobody answers look the same.
-Exit status: 0 when everything was as the policy says, 1 when not.`,
+Opens and closes connections; sends no data and changes nothing.
+In a lab it connects from every member, elsewhere from this machine and those that it can log in to.
+TCP only: a denied UDP packet looks the same as an unanswered one.
+Exit status: 0 access matches the policy, 1 it does not.`,
     )
     .action(
       run(async ({ env: given, connection, say, printResult, signal }) => {
@@ -96,23 +96,18 @@ function told(all: readonly Seen[], wrong: readonly Seen[]): string {
   const ways = [...pairs.values()].map((pair) => [pair[0].from, pair[0].to, pair.map(({ port }) => port).join(" ")]);
   const verdict =
     wrong.length === 0
-      ? `All ${all.length} connections went as the policy says.`
-      : `${wrong.length} of ${all.length} connections went otherwise than the policy says:`;
+      ? `All ${all.length} connections match the policy.`
+      : `${wrong.length} of ${all.length} connections do not match the policy:`;
   const mend = [
-    "Open: another rule of the tailnet's policy admits it.",
-    "Closed: the policy there is not the platform's, or the machine does not run; see: gvfx doctor, gvfx deploy foundation",
+    "Open: another rule in the tailnet policy allows it.",
+    "Closed: the platform's policy is not applied, or the machine is down; see: gvfx doctor, gvfx deploy foundation",
   ];
   return [
-    ...formatTable([["from", "to", "ports that it reaches"], ...ways]),
+    ...formatTable([["from", "to", "reachable ports"], ...ways]),
     "",
     verdict,
     ...formatTable(
-      wrong.map((it) => [
-        it.from,
-        it.to,
-        `${it.port}`,
-        it.reached ? "open, and granted by nothing" : "closed, though granted",
-      ]),
+      wrong.map((it) => [it.from, it.to, `${it.port}`, it.reached ? "open, but not granted" : "closed, but granted"]),
     ),
     ...(wrong.length > 0 ? mend : []),
   ].join("\n");

@@ -68,7 +68,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
   const before = await untilWell(scene, scene.now());
   if (before.wellAt === undefined)
     throw new Error(
-      `the lab is not well, so a fault would show nothing: ${before.problems.join("; ")}. Mend it first: npm run gvfx -- lab status`,
+      `the lab is unhealthy, so a fault would show nothing: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
   // Without a heartbeat to count from, a withheld one could not be seen.
   await waitUntil(

@@ -37,9 +37,7 @@ const FOLDER = ".gvfx/lab/recovery";
 export function registerRecovery(drill: Command, run: ActionFactory, open: typeof openRecovery = openRecovery): void {
   drill
     .command("recovery")
-    .description(
-      "break each part, measure the time to page, and check that all runs again by itself within two minutes of the fault's end",
-    )
+    .description("break each component, measure the time to page, and check automatic recovery")
     .option("--quick", "only twelve runs, each fault at its worst moment", false)
     .addOption(
       new Option("--seed <number>", "a sample with every fault once and every moment at least once")
@@ -47,12 +45,10 @@ export function registerRecovery(drill: Command, run: ActionFactory, open: typeo
         .conflicts(["quick", "moments", "lasts"]),
     )
     .addOption(
-      new Option("--faults <ids>", "some of the faults below")
-        .argParser(parseSubset("fault", FAULTS))
-        .default(FAULTS, "all"),
+      new Option("--faults <ids>", "only these faults").argParser(parseSubset("fault", FAULTS)).default(FAULTS, "all"),
     )
     .addOption(
-      new Option("--moments <ids>", "some of the moments below")
+      new Option("--moments <ids>", "only these moments")
         .argParser(parseSubset("moment", MOMENTS))
         .default(MOMENTS, "all"),
     )
@@ -61,7 +57,7 @@ export function registerRecovery(drill: Command, run: ActionFactory, open: typeo
         .argParser((text: string) => parseList(text).map((time) => Duration.parse(time)))
         .default(LASTS, LASTS.join(",")),
     )
-    .option("--json", "for programs", false)
+    .option("--json", "print the results as JSON", false)
     .addHelpText(
       "after",
       `
@@ -75,7 +71,7 @@ Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fau
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${FOLDER}.
-Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 when not; ${EXIT.interrupted} when it was interrupted.`,
+Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
@@ -98,7 +94,7 @@ Exit status: 0 when all was well within ${WELL_WITHIN} each time, two workers ne
         try {
           for (const [index, cell] of cells.entries()) {
             say(
-              `\n${index + 1}/${cells.length} ${cell.fault.title} away for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
+              `\n${index + 1}/${cells.length} ${cell.fault.title} lost for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
             );
             results.push(await runCell(cell, scene));
             keep(results, seed, startedAt);
@@ -140,7 +136,9 @@ function outcome(result: RecoveryResult): string {
   const { wellAfterSeconds, twoWorkersMs, problems } = result;
   const workers = twoWorkersMs > 0 ? `; TWO WORKERS for ${twoWorkersMs} ms` : "";
   const recovery =
-    wellAfterSeconds === null ? `needs a hand: ${problems.join("; ")}` : `all well ${wellAfterSeconds} s after its end`;
+    wellAfterSeconds === null
+      ? `needs intervention: ${problems.join("; ")}`
+      : `healthy ${wellAfterSeconds} s after the fault ended`;
   return `${recovery}${workers}; time to page: ${formatPage(result)}`;
 }
 
@@ -155,7 +153,7 @@ function formatPage(result: RecoveryResult): string {
 /** Markdown, for docs and for people. */
 export function recoveryTable(results: readonly RecoveryResult[]): string {
   return [
-    "| away | for | during | all well after | last to come back | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",
+    "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",
     "|---|---|---|---|---|---|---|---|---|---|---|---|---|",
     ...results.map((it) => {
       const last = Object.entries(it.away).sort(([, a], [, b]) => b - a)[0];
@@ -163,8 +161,8 @@ export function recoveryTable(results: readonly RecoveryResult[]): string {
         it.fault,
         `${it.lastsSeconds} s`,
         it.moment,
-        it.wellAfterSeconds === null ? "needs a hand" : `${it.wellAfterSeconds} s`,
-        last ? `${last[0]}, ${last[1]} s` : "none was away",
+        it.wellAfterSeconds === null ? "needs intervention" : `${it.wellAfterSeconds} s`,
+        last ? `${last[0]}, ${last[1]} s` : "none was down",
         `${it.twoWorkersMs} ms`,
         `${(it.noWorkerMs / 1_000).toFixed(1)} s`,
         `${it.requests.failed} of ${it.requests.sent}`,

@@ -31,7 +31,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
   { id: "convex", title: "Convex", action: "pause", at: [JOBS.convex] },
   { id: "registry", title: "the registry", action: "stop", at: ["registry"] },
   { id: "exchange", title: "the exchange", action: "stop", at: ["exchange"], stopsReceiver: true },
-  { id: "engine", title: "the data node's container engine", action: "crash-engine", at: [{ role: "data-node" }] },
+  { id: "engine", title: "the data node's Docker daemon", action: "crash-engine", at: [{ role: "data-node" }] },
   { id: "node", title: "the other app node", action: "kill", at: [{ role: "other-node" }] },
   { id: "data-node", title: "the data node", action: "kill", at: [{ role: "data-node" }] },
   { id: "nodes", title: "both app nodes", action: "kill", at: [{ role: "nodes" }], stopsNomad: true },
@@ -69,14 +69,14 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
   },
   {
     id: "large-packets",
-    title: "the way for large packets",
+    title: "large packets (path MTU)",
     action: "small-packets",
     at: [{ role: "other-node" }],
     tailnet: true,
   },
   {
     id: "key",
-    title: "the other app node's key to the tailnet",
+    title: "the other app node's tailnet key",
     action: "expire-key",
     at: [{ role: "other-node" }],
     tailnet: true,
@@ -107,7 +107,7 @@ export const RECOVERY_MOMENTS = [
   { id: "deploy-api", title: "a deploy of the API", deploys: JOBS.api },
   { id: "deploy-convex", title: "a deploy of Convex", deploys: JOBS.convex },
   { id: "deploy-guardian", title: "a deploy of the guardian", deploys: JOBS.guardian },
-  { id: "restart", title: "the API's processes start again", restarts: JOBS.api },
+  { id: "restart", title: "a restart of the API's processes", restarts: JOBS.api },
   { id: "drain", title: "a drain of the other app node", drains: true },
 ] as const;
 export type RecoveryMoment = (typeof RECOVERY_MOMENTS)[number];

@@ -36,11 +36,12 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
   const perform = performer(environment, io);
   return [
     new Command("smoke")
-      .description(
-        "whether a side works: what API and frontend answer, in which form, and rows that are young and get younger",
-      )
+      .description("check a side's API and frontend responses, and that new rows arrive")
       .addOption(
-        new Option("--side <side>", "which; for nomad the gateways are asked for it, wherever users are sent")
+        new Option(
+          "--side <side>",
+          "side to check; nomad is reached through the gateways, even while users go to legacy",
+        )
           .choices(SIDES)
           .default("nomad"),
       )
@@ -52,8 +53,8 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
         })),
       ),
     new Command("sections")
-      .description("whether the Gold and Crypto sections are as the switch says, with the pairs of the market catalog")
-      .addOption(new Option("--expect <state>", "how they must be").choices(["open", "closed"]).default("open"))
+      .description("check that the Gold and Crypto sections match the switch and the market catalog")
+      .addOption(new Option("--expect <state>", "expected state").choices(["open", "closed"]).default("open"))
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
@@ -62,9 +63,9 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
         })),
       ),
     new Command("perf")
-      .description("how fast a side answers, as a ratio to a baseline that was recorded before, on legacy say")
-      .addOption(new Option("--side <side>", "which").choices(SIDES).default("nomad"))
-      .option("--record", "keep what is measured as the baseline", false)
+      .description("measure a side's latency against a recorded baseline, such as legacy's")
+      .addOption(new Option("--side <side>", "side to measure").choices(SIDES).default("nomad"))
+      .option("--record", "save the result as the baseline", false)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
@@ -104,15 +105,12 @@ function readBaseline(file: string): Baseline | undefined {
   if (!existsSync(file)) return undefined;
   const read = baselineSchema.safeParse(parseJson(readFileSync(file, "utf8")));
   if (!read.success)
-    throw new Error(
-      `${file} holds no baseline that this version knows; record it anew: gvfx perf --side legacy --record`,
-    );
+    throw new Error(`${file} is not a baseline that this version can read.\nFix: gvfx perf --side legacy --record`);
   return read.data;
 }
 
 const HELP = `
-Reads API_TOKEN, by default from the secret store: by NOMAD_TOKEN (the cutover operator's suffices), or with Vault by
-VAULT_TOKEN. Reads for whether a worker runs CONSUL_HTTP_TOKEN and CONSUL_CACERT. The lab
-(GVFX_ENV=lab) needs none. Only reads. Writes a report below .gvfx/<environment>/acceptance.
-Exit status: 0 when all passed, 1 when any failed, 3 when none failed but some are inconclusive, 2 when it could not be
-asked, 130 when interrupted.`;
+Read-only. API_TOKEN defaults to the secret store's, read with NOMAD_TOKEN (the cutover operator's is enough) or, with
+Vault, VAULT_TOKEN. The worker check needs CONSUL_HTTP_TOKEN and CONSUL_CACERT. The lab needs no credentials.
+Writes a report to .gvfx/<environment>/acceptance.
+Exit status: 0 all passed, 1 any failed, 2 error, 3 inconclusive, 130 interrupted.`;

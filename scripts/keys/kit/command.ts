@@ -86,7 +86,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
   }
 
   const command = new Command("kit")
-    .description("create or restore the encrypted recovery kit: Terraform states, secrets and the backups' keys")
+    .description("create or restore the encrypted recovery kit: states, secrets and backup keys")
     .addHelpText(
       "after",
       `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE}. See docs/guides/recovery-kit.md.`,
@@ -94,8 +94,8 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 
   command
     .command("create")
-    .description("write a new kit, in the age format")
-    .argument("<file>", "must not exist")
+    .description("write a new kit, encrypted with age")
+    .argument("<file>", "output file; must not exist")
     .option(
       "--recipient <key>",
       "encrypt to an age public key instead of a passphrase; may be repeated",
@@ -122,7 +122,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 
   command
     .command("restore")
-    .description("write the kit's files into this folder, or its secrets into the secret store")
+    .description("restore the kit's files to this folder, or its secrets to the secret store")
     .argument("<file>", "the kit")
     .option(
       "--secrets",
@@ -130,8 +130,8 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
       false,
     )
     .addOption(identityOption())
-    .addOption(new Option("--keep-existing", "keep what exists with other content").conflicts("overwrite"))
-    .option("--overwrite", "replace what exists with other content, and keep a copy of it")
+    .addOption(new Option("--keep-existing", "on a conflict, keep the existing content").conflicts("overwrite"))
+    .option("--overwrite", "on a conflict, replace the existing content and keep a copy")
     .action(
       run(async (context, file: string, flags: RestoreFlags) => {
         const onConflict: OnConflict = flags.overwrite ? "overwrite" : flags.keepExisting ? "keep" : "refuse";

@@ -52,23 +52,18 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     legacyHolds = holdsLease,
   } = io;
   const deployed = async (env: Environment, deployer: Deployer, tell: (line: string) => void): Promise<void> => {
-    if (await follow(env, deployer)) tell(`${env.nomad.authorityFile}: written anew`);
+    if (await follow(env, deployer)) tell(`${env.nomad.authorityFile}: updated`);
   };
 
   return declareExitCodes(new Command("rotate"), { onError: EXIT.failed })
-    .description(
-      "replace the cluster's keys, certificates and tokens, one node at a time; without a name, show which are in use",
-    )
+    .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")
     .addArgument(new Argument("[what...]", "what to rotate").choices(WHAT))
     .option(
       "--write-only",
-      "authority and gossip-key: write the next of the three steps to the rotation file, and let a pull request deploy it",
+      "authority and gossip-key: write the next of the three steps to the rotation file, for a pull request to deploy",
       false,
     )
-    .option(
-      "--confirm <environment>",
-      "name of the environment, outside of a lab: its agents are restarted, one after the other",
-    )
+    .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
     .addOption(yesOption())
     .addHelpText("after", HELP)
     .action(
@@ -82,13 +77,13 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
         const shared = what.flatMap((name) => SHARED[name] ?? []);
         if (writeOnly && shared.length < what.length)
           throw new Error(
-            `--write-only is for ${Object.keys(SHARED).join(" and ")}, which are rotated in steps; the others take one deploy, which this command does`,
+            `--write-only is for ${Object.keys(SHARED).join(" and ")}, which are rotated in steps; this command rotates the others in a single deploy`,
           );
         if (!writeOnly)
           requireConfirmation(
             env,
             confirm,
-            `deploys to "${env.name}" and restarts its Nomad agents, one after the other`,
+            `deploys to "${env.name}" and restarts its Nomad agents one at a time`,
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
         const deployer = deployerFor(env);
@@ -111,7 +106,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
                   ? planManagementToken({ ...options, world: management(connection, deployer) })
                   : [],
             ],
-            interruptMessage: "interrupted between two steps; the same command goes on",
+            interruptMessage: "interrupted between two steps; run the same command to resume",
           },
           { trapInterrupt: say },
         );
@@ -126,14 +121,14 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             (await stale(env, deployer))
           )
             throw new Error(
-              `${env.nomad.authorityFile} is not what foundation has, so nothing was written. ` +
-                `Once the next authority is used, data-plane, app and cutover would no longer trust Nomad. ` +
-                `Write the file anew, and commit it with this step: npm run gvfx -- authority`,
+              `${env.nomad.authorityFile} differs from foundation's CA, so nothing was written. ` +
+                `Once the next CA is in use, data-plane, app and cutover would no longer trust Nomad.\n` +
+                `Fix: regenerate the file, and commit it with this step: npm run gvfx -- authority`,
             );
           const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.authorityFile} where it is in use` : ""}`;
           const advice = writeOnly
             ? `commit ${files}; deploy foundation; ${deployer.gvfx} authority, where its file is in use; and repeat this command`
-            : `done; commit ${files}. Anyone who keeps the authority in a file (NOMAD_CACERT) replaces that file by: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
+            : `done; commit ${files}. Replace any other copy of the CA certificate (NOMAD_CACERT) with the output of: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
           return [
             () => planSharedKeys(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
             { title: "name the files to commit", uninterruptible: true, run: async () => say(advice) },
@@ -152,12 +147,10 @@ async function holdsLease(connection: Connection): Promise<boolean> {
 export function authorityCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
   return declareExitCodes(new Command("authority"), { onError: EXIT.failed })
-    .description(
-      "write the authority of Nomad's certificates, which is public, to the environment's file: data-plane, app and cutover then read no state of foundation",
-    )
+    .description("write Nomad's CA certificate to a file, so later stacks need no access to foundation's state")
     .addHelpText(
       "after",
-      "\nAfter the first deploy of foundation; gvfx rotate authority keeps the file up to date. Reads foundation's outputs by Terraform.",
+      "\nRun it after foundation's first deploy: it reads Terraform outputs. `gvfx rotate authority` keeps the file up to date.",
     )
     .action(
       createActionFactory(
@@ -165,7 +158,7 @@ export function authorityCommand(environment: () => Environment, io: RotationDep
         io,
       )(async ({ env, write }) => {
         const changed = await writeCaFile(env, deployer(env));
-        write(`${env.nomad.authorityFile}: ${changed ? "written; commit it" : "is what foundation has"}`);
+        write(`${env.nomad.authorityFile}: ${changed ? "written; commit it" : "up to date"}`);
       }),
     );
 }
@@ -180,20 +173,20 @@ function statusText(file: RotationFile): string {
     ...SHARED_KEYS.map((key) => {
       const { accepted, used } = rotation[key];
       const step = stepOf(rotation[key]);
-      return `${nameOf(key).padEnd(16)} generation ${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is under way (${step}); go on: gvfx rotate ${nameOf(key)}`}`;
+      return `${nameOf(key).padEnd(16)} generation ${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${nameOf(key)}`}`;
     }),
     `${"management-token".padEnd(16)} generation ${rotation.managementToken}`,
-    `written in ${file.path}; when certificates end: gvfx doctor`,
+    `recorded in ${file.path}; for certificate expiry dates: gvfx doctor`,
   ].join("\n");
 }
 
 const HELP = `
-certificates      another key and certificate for every node; a deploy renews certificates by itself before they end
-authority         the authority of Nomad's certificates: three deploys, in which both the old and the new one are accepted
-gossip-key        the key of gossip among Nomad's servers, likewise; with "authority gossip-key" in the same three deploys
-management-token  the token that Nomad's ACLs were set up with
+certificates      every node's key and certificate; a deploy also renews certificates before they expire
+authority         Nomad's CA, in three deploys during which both the old and the new CA are trusted
+gossip-key        Nomad's gossip key, likewise; "authority gossip-key" rotates both in the same three deploys
+management-token  Nomad's ACL bootstrap token
 consul-agents     the Consul tokens of every node's agents
 deployer, operator, reader, guardian, cutover-operator, legacy-lease: their ACL tokens; the old ones stop working
 
-Deploys foundation (or cutover) with Terraform, with the credentials that a deploy needs. After an interruption,
-the same command continues. Secrets that jobs read are rotated by gvfx secrets rotate.`;
+Deploys foundation or cutover, one node at a time, and needs deploy credentials. After an interruption, run the same
+command to resume. For the secrets that jobs read, use \`gvfx secrets rotate\`.`;

@@ -48,25 +48,22 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
 
   command
     .command("check")
-    .description("say for each job which secrets it lacks")
-    .option("--json", "print it as JSON", false)
-    .addHelpText(
-      "after",
-      "\nExit status: 0 when everything that is required is there, 1 when something is not, 2 when it could not be looked at.",
-    )
+    .description("list each job's missing secrets")
+    .option("--json", "print the result as JSON", false)
+    .addHelpText("after", "\nExit status: 0 all required secrets exist, 1 some are missing, 2 error.")
     .action(run(async (task) => report(task, stateOf(task.env, await readPaths(storeOf(task.connection))))));
 
   command
     .command("init")
-    .description("make what is missing and can be made, ask for the rest, and store it; what is there stays as it is")
+    .description("generate or prompt for missing secrets; existing ones are kept")
     // Not --env-file: Node 20 takes that one for its own wherever it stands, and would read the file into this process's variables.
     .option(
       "--dotenv <path>",
-      "take the app's secrets, and what only a person has, from a file of KEY=value lines, for example legacy's .env; - is standard input",
+      "read secrets from a file of KEY=value lines, such as legacy's .env; - is standard input",
     )
     .addHelpText(
       "after",
-      "\nOn a terminal it asks, unseen, for what only a person has and no job can do without; an empty answer leaves it out for now.\nExit status: as of check, after it.",
+      "\nOn a terminal it prompts, without echo, for required secrets that it cannot generate; an empty answer skips one.\nExit status: as for secrets check.",
     )
     .action(
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
@@ -78,21 +75,21 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
 
   command
     .command("put")
-    .description("write one secret, and what follows from it")
+    .description("store one secret, and update those derived from it")
     .argument("<field>", "for example BINGX_API_KEY; `check --json` lists them")
-    .option("--file <path>", "its content, without a line break at its end; - is standard input")
+    .option("--file <path>", "read the value from a file, without its trailing newline; - is standard input")
     .option(
       "--from-vault <address>",
-      "take it from another Vault, by SOURCE_VAULT_TOKEN (and SOURCE_VAULT_CACERT, SOURCE_VAULT_NAMESPACE); with --from",
+      "copy it from another Vault, using SOURCE_VAULT_TOKEN (and SOURCE_VAULT_CACERT, SOURCE_VAULT_NAMESPACE); needs --from",
     )
     .option(
       "--from <mount/path#field>",
-      "where it is there, in a KV mount of version 1 or 2; the field is this one's name when none is named",
+      "its location in that Vault's KV mount (version 1 or 2); the field defaults to the secret's name",
     )
-    .option("--overwrite", "replace a value that is there", false)
+    .option("--overwrite", "replace an existing value", false)
     .addHelpText(
       "after",
-      "\nWithout --file or --from-vault it asks, unseen.\nA job has the new value from its next start on: nothing is restarted.",
+      "\nWithout --file or --from-vault it prompts without echo.\nRestarts nothing: jobs get the new value at their next start.",
     )
     .action(
       run(async ({ env, connection, logError }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
@@ -102,7 +99,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
         const { state } = secrets.find((one) => one.secret.field === field)!;
         if (state === "present" && !flags.overwrite)
           throw new Error(
-            `${field} is in ${secretLocation(env, secret.path)} already, and was left as it is; --overwrite replaces it, and its readers (${secret.readers.join(", ") || "an operator's commands"}) have the new one from their next start on`,
+            `${field} already exists in ${secretLocation(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
           );
         const value = await given.value(field, flags);
         const written = await putSecrets(env, store, new Map([[secret, value]]));
@@ -127,9 +124,8 @@ function openStore(connection: Connection): SecretStore {
 
 function secretOf(field: string): Secret {
   const secret = SECRETS.find((one) => one.field === field);
-  if (!secret)
-    throw new Error(`${field} is no secret of the platform; there are ${SECRETS.map((one) => one.field).join(", ")}`);
+  if (!secret) throw new Error(`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`);
   if (secret.origin === "derived")
-    throw new Error(`${field} follows from other secrets, and is not given: gvfx secrets init makes it`);
+    throw new Error(`${field} is derived from other secrets, and cannot be set.\nFix: gvfx secrets init`);
   return secret;
 }

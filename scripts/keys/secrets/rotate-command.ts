@@ -21,18 +21,18 @@ export interface RotateSources {
 export function registerRotate(secrets: Command, run: ActionFactory, { given, store, restarter }: RotateSources): void {
   secrets
     .command("rotate")
-    .description(
-      "put new values in the place of secrets, and restart exactly the jobs that read them, one copy at a time; the worker is handed over",
-    )
+    .description("replace secrets, and restart the jobs that read them, one allocation at a time")
     .argument("<field...>", "for example API_TOKEN, or BINGX_API_KEY BINGX_SECRET_KEY together")
-    .option("--file <path>", "content of the one secret that is named; - is standard input")
-    .option("--dotenv <path>", "a file of KEY=value lines that has the new values; - is standard input")
+    .option("--file <path>", "read the new value of a single secret from a file; - is standard input")
+    .option("--dotenv <path>", "read the new values from a file of KEY=value lines; - is standard input")
     .addOption(yesOption())
     .addHelpText(
       "after",
-      `\nWhat a program can make, it makes; the rest it asks for, unseen. It needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN\n(the cutover operator's) and, with Vault, VAULT_TOKEN. While copies with the old and the new value run side by side, callers of the API with\nthe other API_TOKEN are refused; a password of Postgres or MinIO interrupts the data plane for its restart.
-An interrupt (Ctrl-C) ends it when the restart under way is done; the command that goes on is said.
-Exit status: 0 when it is done, 2 when it was refused or failed, ${EXIT.interrupted} when interrupted.`,
+      `\nGenerates what it can, and prompts without echo for the rest. The worker is restarted with a handover.
+Needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN (the cutover operator's) and, with Vault, VAULT_TOKEN.
+While old and new replicas overlap, each rejects the other's API_TOKEN. A new Postgres or MinIO password interrupts
+the data plane for a restart. Ctrl-C stops after the current restart, and prints the command to resume.
+Exit status: 0 done, 2 refused or failed, ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
@@ -69,9 +69,9 @@ async function givenValues(
   logError: (line: string) => void,
 ): Promise<(secret: Secret) => Promise<string | undefined>> {
   const named = rotatable(fields);
-  if (file !== undefined && dotenv !== undefined) throw new Error("--file and --dotenv exclude each other");
+  if (file !== undefined && dotenv !== undefined) throw new Error("--file cannot be used with --dotenv");
   if (file !== undefined && fields.length > 1)
-    throw new Error("--file is the content of one secret; name one, or give several by --dotenv, or be asked for each");
+    throw new Error("--file holds a single secret.\nFix: name one secret; for several, use --dotenv or the prompts");
   const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
   const madeHere = named.filter(
     (secret) =>
@@ -79,7 +79,7 @@ async function givenValues(
   );
   if (madeHere.length > 0)
     throw new Error(
-      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} made here, in the form that its users take, and the value in ${nameOfFile(file ?? dotenv!)} would not be used; nothing was done. Leave it out there`,
+      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, so the value in ${nameOfFile(file ?? dotenv!)} would be ignored. Nothing was changed.\nFix: remove it from the input`,
     );
   const inFile = read && secretsIn(read, nameOfFile(dotenv!), logError);
   // Read before an interrupt is waited with: until the value is there, it ends the command.
@@ -88,7 +88,7 @@ async function givenValues(
     const lacking = named.filter(({ field, origin }) => origin === "operator" && !inFile.has(field));
     if (lacking.length > 0)
       throw new Error(
-        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} not in ${nameOfFile(dotenv!)}, or empty there, and nothing was done; it has ${[...inFile.keys()].join(", ") || "no secret of the app or an operator"}`,
+        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty in ${nameOfFile(dotenv!)}, so nothing was changed; it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
       );
   }
   return async ({ field, origin }) =>
@@ -102,10 +102,8 @@ export function registerRestart(
 ): void {
   secrets
     .command("restart")
-    .description(
-      "restart jobs one copy at a time, so they read their secrets anew: goes on with a rotation that was broken off, or follows a put",
-    )
-    .argument("<job...>", "for example gvfx-api; the worker is handed over")
+    .description("restart jobs to reload their secrets, after a put or an interrupted rotation")
+    .argument("<job...>", "for example gvfx-api; the worker is restarted with a handover")
     .addOption(yesOption())
     .action(
       run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
@@ -113,7 +111,7 @@ export function registerRestart(
         const unknown = jobs.filter((job) => !(Object.values(JOBS) as readonly string[]).includes(job));
         if (unknown.length > 0)
           throw new Error(
-            `${unknown.join(", ")} ${unknown.length === 1 ? "is no job" : "are no jobs"} of the platform; there are ${Object.values(JOBS).join(", ")}`,
+            `${unknown.join(", ")} ${unknown.length === 1 ? "is not a job" : "are not jobs"} of the platform; choose from ${Object.values(JOBS).join(", ")}`,
           );
         const restarted = await restartJobs(jobs as readonly JobName[], {
           restarter: restarter(connection),

@@ -53,19 +53,17 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
   const { breaker = labBreaker } = io;
   lab
     .command("break")
-    .description("stop, kill, pause, cut off, slow down or restart machines or jobs of the lab")
-    .addArgument(new Argument("<action>", "what to do").choices(ACTIONS))
+    .description("stop, kill, pause, partition, slow down or restart machines or jobs")
+    .addArgument(new Argument("<action>", "the fault to inject").choices(ACTIONS))
     .argument(
       "<name...>",
       `machines, ${CONSUL} (all three servers), ${NOMAD_SERVERS} (partition only), or jobs (kill, pause, restart)`,
     )
     .addOption(
-      new Option("--for <time>", "heal by itself after that time, for example 30s; also on Ctrl-C").argParser(
-        parseDuration,
-      ),
+      new Option("--for <time>", "heal after this time, for example 30s, or on Ctrl-C").argParser(parseDuration),
     )
     .addOption(
-      new Option("--delay <time>", "for slow: how long each packet waits")
+      new Option("--delay <time>", "for slow: the delay per packet")
         .argParser(parseDuration)
         .default(DEFAULT_DELAY, `${DEFAULT_DELAY}`),
     )
@@ -84,11 +82,10 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
             if (broken.length > 0) write("recorded; undo with: npm run gvfx -- lab heal");
             return EXIT.ok;
           }
-          if (action === "restart")
-            throw new Error("a restart is over at once, so there is nothing to heal later; remove --for");
+          if (action === "restart") throw new Error("a restart leaves nothing to heal.\nFix: remove --for");
           const until = new Date(Date.now() + time.milliseconds);
           const broken = await faults.break(action, names, { delay, until }, write);
-          write(`heals by itself in ${time}; Ctrl-C heals at once`);
+          write(`heals in ${time}, or on Ctrl-C`);
           await pause(time.milliseconds, undefined, { signal }).catch(() => undefined);
           await faults.heal({ entries: broken }, write);
           return signal.aborted ? EXIT.interrupted : EXIT.ok;
@@ -102,7 +99,7 @@ export function registerHeal(lab: Command, environment: () => Environment, io: B
   const run = createActionFactory(environment, io);
   lab
     .command("heal")
-    .description("undo the faults of break: all of them, or those of the given names")
+    .description("revert all injected faults, or those of the named targets")
     .argument("[name...]", "names as given to break")
     .action(
       run(async ({ env, write }, names: string[]) => {
@@ -120,12 +117,12 @@ export function registerHeal(lab: Command, environment: () => Environment, io: B
 const EXAMPLES = `
 Examples:
   gvfx lab break pause server-1 --for 30s        a machine that hangs
-  gvfx lab break partition server-2              cut off; published ports still answer
+  gvfx lab break partition server-2              isolated; published ports still respond
   gvfx lab break stop consul --for 10m           no Consul
-  gvfx lab break partition nomad-servers         no quorum, while clients and tasks run on
+  gvfx lab break partition nomad-servers         no quorum, while clients and tasks keep running
   gvfx lab break slow openbao --delay 500ms
-  gvfx lab break relay-only server-2             peers reach it by the tailnet's relay alone
-  gvfx lab break small-packets server-2          a path that silently drops large packets
-  gvfx lab break expire-key server-2             its key to the tailnet runs out
+  gvfx lab break relay-only server-2             reachable only through the tailnet's relay
+  gvfx lab break small-packets server-2          a path MTU black hole
+  gvfx lab break expire-key server-2             its tailnet key expires
   gvfx lab break untag server-2                  it loses the platform's tags
-  gvfx lab break kill gvfx-api                   its processes, as if they had crashed`;
+  gvfx lab break kill gvfx-api                   its processes crash`;

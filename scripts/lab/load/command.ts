@@ -23,13 +23,13 @@ interface LoadFlags {
 export function registerLoad(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
   lab
     .command("load", { hidden: true })
-    .description("send requests at a constant rate to a service and count what failed; nothing is repeated")
-    .requiredOption("--url <url>", "where the service is, for example http://127.0.0.1:18787")
-    .addOption(new Option("--rate <n>", "requests a second").argParser(parsePositiveNumber).default(200))
-    .addOption(new Option("--seconds <n>", "how long").argParser(parsePositiveNumber).default(30))
+    .description("send requests at a constant rate, without retries, and count failures")
+    .requiredOption("--url <url>", "the service's URL, for example http://127.0.0.1:18787")
+    .addOption(new Option("--rate <n>", "requests per second").argParser(parsePositiveNumber).default(200))
+    .addOption(new Option("--seconds <n>", "duration").argParser(parsePositiveNumber).default(30))
     .addOption(new Option("--post <share>", "share of POSTs, for example 30%").argParser(parseRatio).default(0, "0%"))
-    .option("--post-path <path>", "where POSTs go", "/")
-    .option("--read <path...>", "what GETs read, in turn", ["/health"])
+    .option("--post-path <path>", "path for POST requests", "/")
+    .option("--read <path...>", "paths for GET requests, used in turn", ["/health"])
     .option("--token <token>", "Bearer token")
     .option("--json", "print the result as JSON", false)
     .action(

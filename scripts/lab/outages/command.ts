@@ -19,10 +19,8 @@ export function registerOutages(lab: Command, environment: () => Environment, io
   const { sources = labOutageSources } = io;
   lab
     .command("outages")
-    .description(
-      "take Consul, OpenBao and the quorum of Nomad's servers away in turn, and see that every task runs on and all gets well after",
-    )
-    .addOption(new Option("--minutes <n>", "how long each is away").argParser(parsePositiveNumber).default(10))
+    .description("take down Consul, OpenBao and Nomad's quorum in turn, and check that tasks keep running")
+    .addOption(new Option("--minutes <n>", "duration of each outage").argParser(parsePositiveNumber).default(10))
     .addOption(
       new Option("--only <names>", `some of ${OUTAGES.join(",")}`)
         .argParser(parseSubset("outage", OUTAGES))
@@ -31,7 +29,7 @@ export function registerOutages(lab: Command, environment: () => Environment, io
     .option("--json", "print the results as JSON, and nothing else", false)
     .addHelpText(
       "after",
-      "\nExit status: 0 when no task was restarted and all was well within 3 minutes, each time; 1 when not. Ctrl-C brings back what is away.",
+      "\nExit status: 0 if no task restarted and the lab always recovered within 3 minutes, otherwise 1. Ctrl-C ends the outage.",
     )
     .action(
       createActionFactory(environment, io, { interrupt: {} })(
@@ -65,7 +63,7 @@ function details(results: readonly OutageResult[]): string {
       ({ id, atSeconds, kind, detail }) =>
         `${outage}: request ${id} failed at ${atSeconds.toFixed(1)} s, ${kind}: ${detail}`,
     ),
-    ...problems.map((problem) => `${outage}: not well: ${problem}`),
+    ...problems.map((problem) => `${outage}: unhealthy: ${problem}`),
   ]);
   return lines.length > 0 ? `\n\n${lines.join("\n")}` : "";
 }

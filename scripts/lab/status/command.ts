@@ -30,9 +30,9 @@ export function registerStatus(lab: Command, environment: () => Environment, io:
   const run = createActionFactory(environment, io);
   lab
     .command("status")
-    .description("machines, cluster and jobs, and what is not well about them")
-    .option("--json", "print it as JSON", false)
-    .addHelpText("after", "\nExit status: 0 when all is well, 1 when not.")
+    .description("show the health of the lab's machines, cluster and jobs")
+    .option("--json", "print the result as JSON", false)
+    .addHelpText("after", "\nExit status: 0 healthy, 1 unhealthy.")
     .action(
       run(async ({ env, printResult }) => {
         if (env.lab?.existing)
