@@ -6,6 +6,7 @@ import { nodeWithoutData } from "../../environments/schema";
 import { appNodesLost } from "../../scripts/build/runbooks/app-nodes-lost";
 import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
 import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
+import { listSteps } from "../../scripts/build/runbooks/runbook";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream, backup, type Fingerprint } from "./backups";
 import { readFile, storeFile } from "./convex-writer";
@@ -21,7 +22,7 @@ const dataNode = environment.dataPlane.node;
 const backupNode = nodeWithoutData(environment).name;
 
 describeUnless(labMissing(), "both app nodes are lost", () => {
-  const [voter, replace, data, app, resume] = appNodesLost(environment, GVFX).steps;
+  const [voter, replace, data, app, resume, verify] = listSteps(appNodesLost(environment, GVFX));
   let fingerprint: Fingerprint;
   let file: Awaited<ReturnType<typeof storeFile>>;
 
@@ -63,7 +64,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const operator = new Operator(WITNESS_LEFT);
     const [, , recover] = await operator.open(quorumLoss);
     const { name, tailnetAddress } = environment.witness;
-    await operator.follow(recover.otherwise[1], { on: name, values: { ADDRESS: tailnetAddress! } });
+    await operator.follow(recover.actions![1], { on: name, values: { ADDRESS: tailnetAddress! } });
     await operator.awaitChecks(recover.look, 90);
     await operator.act(voter);
     await operator.runAll(voter.look);
@@ -71,9 +72,9 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
 
   step("two blank machines replace them", 12, async () => {
     const purger = new Operator(WITNESS_LEFT);
-    const [, , , { otherwise }] = await purger.open(nodeLoss);
+    const [, , , { actions }] = await purger.open(nodeLoss);
     for (const { ID } of JSON.parse(await purger.run("nomad node status -json")) as { ID: string }[])
-      await purger.follow(otherwise[2], { values: { NODE_ID: ID } });
+      await purger.follow(actions![2], { values: { NODE_ID: ID } });
     const operator = await openShell();
     await prepareMachines(operator, [dataNode, backupNode]);
     const [, , install, accept] = replace.actions!;
@@ -112,6 +113,6 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const { node, copied } = await backup();
     expect(node).toBe(backupNode);
     expect(Date.parse(copied)).toBeGreaterThan(resumedAt - 10_000);
-    await operator.awaitChecks(resume.look, 240);
+    await operator.awaitChecks([...resume.look, ...verify.look], 240);
   });
 });

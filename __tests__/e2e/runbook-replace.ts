@@ -31,7 +31,7 @@ export async function prepareMachines({ env }: Operator, names: readonly string[
 /** Steps 4 and 5 of "A node is lost", for machines that are lost for good. */
 export async function replaceMachines(operator: Operator, names: readonly string[]): Promise<void> {
   const [, , , replace, check] = await operator.open(nodeLoss);
-  const [, , purge, , , install, accept] = replace.otherwise;
+  const [, , purge, , , install, accept] = replace.actions!;
   const nodes = JSON.parse(await operator.run("nomad node status -json")) as { ID: string; Name: string }[];
   for (const { ID } of nodes.filter(({ Name }) => names.includes(Name)))
     await operator.follow(purge, { values: { NODE_ID: ID } });

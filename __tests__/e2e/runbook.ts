@@ -9,7 +9,7 @@ import { quoted } from "../../contracts/shell";
 import { loadEnvironment } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
-import type { Runbook, RunbookStep } from "../../scripts/build/runbooks/runbook";
+import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../scripts/build/runbooks/runbook";
 import { sshTo } from "../../scripts/build/runbooks/shell";
 import { labAccess, stackOutputs } from "../../scripts/systems/lab/credentials";
 import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
@@ -70,10 +70,10 @@ export class Operator {
   }
 
   /** Logs in as a generated runbook says. */
-  async open(source: (env: Environment, gvfx: string) => Runbook): Promise<Runbook["steps"]> {
-    const { intro, steps } = source(this.env, GVFX);
-    await this.logIn(intro.join("\n"));
-    return steps;
+  async open(source: (env: Environment, gvfx: string) => Runbook): Promise<RunbookStep[]> {
+    const runbook = source(this.env, GVFX);
+    await this.logIn(listParagraphs(runbook).join("\n"));
+    return listSteps(runbook);
   }
 
   /** A section of a written page, with the lab's name and output folder in place of production's. */

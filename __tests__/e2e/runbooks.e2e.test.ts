@@ -94,7 +94,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
       await operator.run(`${GVFX} lease status`, { accept: [1] });
       expect(await running(JOBS.worker)).toEqual([]);
     } finally {
-      for (const unsealKey of keys.slice(0, 2)) await operator.runAll(unseal.look, { unsealKey });
+      for (const unsealKey of keys.slice(0, 2)) await operator.act(unseal, { unsealKey });
     }
     expect(await operator.runAll(find.look)).toMatch(/Sealed +false/);
     await operator.follow(check.otherwise[1]);
@@ -110,7 +110,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await eventually(60, async () =>
       expect(await operator.runAll(elect.look, { accept: [0, 1] })).toContain("No cluster leader"),
     );
-    for (const on of stopped) await operator.follow(find.otherwise[1], { on });
+    for (const on of stopped) await operator.follow(elect.actions![1], { on });
     await operator.awaitChecks(elect.look, 60);
     expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
     await operator.follow(check.otherwise[0]);
@@ -166,7 +166,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     const operator = new Operator(LAB);
     const [find, , recover, check] = await operator.open(quorumLoss);
     expect((await operator.runAll(find.look, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
-    await operator.follow(recover.otherwise[1], { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
+    await operator.follow(recover.actions![1], { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
     expect(await operator.awaitChecks(recover.look, 90)).toContain(JOBS.postgres);
     await replaceMachines(operator, lost);
     expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { laptopLost } from "../../scripts/build/runbooks/laptop-lost";
+import { listParagraphs, listSteps } from "../../scripts/build/runbooks/runbook";
 import { secretStoreLost } from "../../scripts/build/runbooks/secret-store-lost";
 import { totalLoss } from "../../scripts/build/runbooks/total-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
@@ -105,7 +106,7 @@ describeUnless(labMissing(), "total loss", () => {
   step("the laptop is lost: a fresh clone takes over with the kit", 8, async () => {
     await useClone("second");
     const operator = new Operator(LAB);
-    const [restore, compare] = laptopLost(operator.env, GVFX).steps;
+    const [restore, compare] = listSteps(laptopLost(operator.env, GVFX));
     await operator.act(restore, withKit("first"));
     expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
     // Stands for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
@@ -121,13 +122,16 @@ describeUnless(labMissing(), "total loss", () => {
     await useClone("second");
     const operator = new Operator(LAB);
     const secrets = await storedSecrets();
-    const { intro, steps } = secretStoreLost(operator.env, GVFX);
-    const [find, restore, check] = steps;
+    const runbook = secretStoreLost(operator.env, GVFX);
+    const [find, restore, check] = listSteps(runbook);
     await prepareMachines(operator, ["openbao"]);
     await operator.act(find);
     expect(await operator.runAll(find.look, { accept: [1] })).toContain("BACKUP_KEY");
     await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
-    await operator.run(`${commandsIn(intro.join("\n"))[0]}; ${GVFX} data backups --from s3`, withKit("first"));
+    await operator.run(
+      `${commandsIn(listParagraphs(runbook).join("\n"))[0]}; ${GVFX} data backups --from s3`,
+      withKit("first"),
+    );
     await operator.act(restore, withKit("first"));
     await operator.runAll(restore.look);
     expect(await storedSecrets()).toEqual(secrets);
@@ -158,7 +162,7 @@ describeUnless(labMissing(), "total loss", () => {
   });
 
   describe("rebuild", () => {
-    const [files, cluster, secrets, data, app, resume] = totalLoss(environment, GVFX).steps;
+    const [files, cluster, secrets, data, app, resume, verify] = listSteps(totalLoss(environment, GVFX));
     const kits = withKit("second", "third");
     let began = Date.now();
 
@@ -231,7 +235,7 @@ describeUnless(labMissing(), "total loss", () => {
       await operator.act(resume, kits);
       await awaitStream();
       await backup();
-      await operator.awaitChecks(resume.look, 240);
+      await operator.awaitChecks([...resume.look, ...verify.look], 240);
       expect(await kitState(operator)).toBe("current");
     });
   });

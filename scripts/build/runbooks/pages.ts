@@ -4,7 +4,7 @@ import { appNodesLost } from "./app-nodes-lost";
 import { laptopLost } from "./laptop-lost";
 import { nodeLoss } from "./node-loss";
 import { quorumLoss } from "./quorum-loss";
-import type { Runbook, RunbookStep } from "./runbook";
+import { listSteps, SECTIONS, type Block, type Runbook, type RunbookStep } from "./runbook";
 import { secretStoreLost } from "./secret-store-lost";
 import { totalLoss } from "./total-loss";
 import { upgrade } from "./upgrade";
@@ -24,11 +24,15 @@ export function renderIncidentRunbooks(env: Environment): Page[] {
     .map((runbook) => ({ file: `${RUNBOOKS}/${runbook.name}.md`, text: runbookPage(runbook) }));
 }
 
-function runbookPage({ title, intro, steps }: Runbook): string {
+const capitalize = (text: string): string => text[0].toUpperCase() + text.slice(1);
+
+function runbookPage(runbook: Runbook): string {
+  const steps = listSteps(runbook);
+  const renderBlock = (block: Block): string[] =>
+    typeof block === "string" ? ["", block] : renderStep("", block, steps.indexOf(block));
   return [
-    `# ${title}`,
-    ...intro.flatMap((paragraph) => ["", paragraph]),
-    ...steps.flatMap((step, index) => renderStep("", step, index)),
+    `# ${runbook.title}`,
+    ...SECTIONS.flatMap((section) => ["", `## ${capitalize(section)}`, ...runbook[section].flatMap(renderBlock)]),
     ...FOOTER,
   ].join("\n");
 }
@@ -41,7 +45,7 @@ export function renderStep(
 ): string[] {
   return [
     "",
-    `### ${index + 1}. ${title[0].toUpperCase()}${title.slice(1)}`,
+    `### ${index + 1}. ${capitalize(title)}`,
     "",
     ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
     `${lead}Verifies: ${proves}.`,

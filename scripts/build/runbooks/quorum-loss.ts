@@ -17,64 +17,68 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
   return {
     name: "quorum-loss",
     title: "Nomad has no quorum",
-    intro: [
-      'Nomad\'s commands answer "No cluster leader". ' +
-        "Tasks on running machines continue, and while Consul has its quorum the worker keeps its lease and users are served. " +
-        "Nothing is placed, moved or deployed, so a worker whose node is down is not replaced. " +
-        "A cutover stops, because it cannot read its ledger.",
-      "**If Consul's servers run on the nodes, two lost machines cost Consul its quorum too.** " +
-        "The worker then cannot renew its lease and stops itself: nothing trades, and open positions stay at the exchange. " +
-        "A legacy worker under the lease stops as well. Recover Consul first.",
-      "Without Vault, the secrets are in Nomad's state. Running tasks keep theirs. Never delete the last server's data directory.",
-      ...credentials(env, gvfx),
+    symptom: [
+      'Nomad commands fail with "No cluster leader". ' +
+        "Running tasks continue and keep their secrets. While Consul has its quorum, the worker keeps its lease and users are served. " +
+        "Nothing is scheduled, so there is no worker failover. A cutover stops, because it cannot read its ledger.",
+      "**If Consul's servers run on the nodes, Consul loses its quorum too.** " +
+        "A worker under the lease, Nomad's or legacy's, then stops itself, and open positions stay at the exchange. Recover Consul first.",
+      "Never delete the last server's data directory: without Vault, it holds the secrets.",
     ],
-    steps: [
+    check: [
+      ...credentials(env, gvfx),
       {
         title: "find the servers that are down",
-        proves: "the servers are down, and not only unreachable",
-        normal: `${servers.map(({ name }) => name).join(", ")} answer "active"`,
+        proves: "the servers are down, not just unreachable",
+        normal: 'at most one prints "active"',
         look: servers.map(({ name }) => `${sshTo(env, name)} systemctl is-active nomad`),
-        otherwise: [
-          "If a machine does not answer, start it, at its provider or by its power button.",
-          `If Nomad is not active, start it, on that machine as root: ${code("systemctl start nomad")}. ` +
-            `If it exits again: ${code("journalctl -u nomad -n 50 --no-pager")}.`,
-          `If the machine has your own Consul server, check that too: ${code("systemctl is-active consul")}.`,
-        ],
+        otherwise: ["Fix the network between the servers."],
       },
+    ],
+    action: [
       {
-        title: "a leader is elected",
+        title: "restart the servers",
+        actions: [
+          "Power on any machine that does not respond.",
+          `Start Nomad, on that machine as root: ${code("systemctl start nomad")}. ` +
+            `If it exits again: ${code("journalctl -u nomad -n 50 --no-pager")}.`,
+          `If the machine runs a Consul server, check that too: ${code("systemctl is-active consul")}.`,
+        ],
         proves: "two of three servers run",
-        normal: "a leader, a few seconds after the second server has started. Continue with step 4",
+        normal: "a leader within seconds. Continue with step 4",
         look: ["nomad server members", "nomad job status"],
         otherwise: [
           "Do not deploy foundation yet: its plan needs a leader.",
-          "If two servers are lost for good, with their disks, continue with step 3.",
+          "If two servers are permanently lost, continue with step 3.",
         ],
       },
       {
         title: "one server is left: make it the only voter",
-        proves: "Nomad keeps its jobs, variables and identities",
-        normal: "the survivor elects itself, and lists every job",
-        look: ["nomad server members", "nomad job status"],
-        otherwise: [
-          "Power the other two off. If they returned, they would form a second cluster. " +
+        actions: [
+          "Power the other two off, or they could form a second cluster. " +
             "If they were Consul servers, make the survivor Consul's only voter first. As root, with Consul's data_dir for DATA_DIR and the node's tailnet address for ADDRESS: " +
             `${code("systemctl stop consul")}, ${code(writePeers("DATA_DIR", CLUSTER_PORTS.consulRpc))}, ${code("chown consul DATA_DIR/raft/peers.json")}, ${code("systemctl start consul")}. ` +
-            `The survivor may lack the last writes: check ${code("consul kv get -recurse " + env.nomad.namespace + "/")} for who may trade.`,
+            `The survivor may lack the last writes: check the worker's owner with ${code("consul kv get -recurse " + env.nomad.namespace + "/")}.`,
           `On the survivor as root, with its tailnet address for ADDRESS: ` +
             `${code("systemctl stop nomad")}, ${code(writePeers(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ${code("systemctl start nomad")}.`,
           "Point `NOMAD_ADDR` and `nomad.address` at the survivor, and `CONSUL_HTTP_ADDR` and `consul.address` if they name a lost machine.",
-          "[Replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy: it waits for three servers.",
-          "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md) instead. If no server is left: [total-loss.md](total-loss.md).",
+          "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md). " +
+            "Otherwise, once it leads, [replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy, which waits for three servers.",
         ],
+        proves: "Nomad has kept its state",
+        normal: "a leader, and every job listed",
+        look: ["nomad server members", "nomad job status"],
+        otherwise: ["If no server is left: [total-loss.md](total-loss.md)."],
       },
+    ],
+    verification: [
       {
         title: "check the platform",
         proves: "there are three voters, and pending allocations have started",
         normal: "a failure tolerance of 1, no failed deployment, one worker",
         look: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
         otherwise: [
-          `If a cutover was running, ${code(`${gvfx} cutover status`)} shows where it stopped. The command that started it resumes it.`,
+          `If a cutover was running, ${code(`${gvfx} cutover status`)} shows where it stopped. Repeat its command to resume.`,
         ],
       },
     ],

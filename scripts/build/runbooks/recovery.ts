@@ -19,7 +19,7 @@ export function firstDeployCredentials(gvfx: string): string {
 export const silent = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
 
 export const stopTrading = (env: Environment): string =>
-  `Let nobody trade: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
+  `Disable trading: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
 
 export function restoreKitFiles(gvfx: string): RunbookStep {
   return {
@@ -28,11 +28,11 @@ export function restoreKitFiles(gvfx: string): RunbookStep {
       "Clone the repository, and install its packages with npm ci.",
       `Write the states, the environment file, the CA file and the image lock: ${code(`${gvfx} kit restore KIT`)}.`,
     ],
-    proves: "this clone has what the lost machine had",
+    proves: "the clone matches the kit",
     normal: "every file is unchanged",
     look: [`${gvfx} kit restore KIT`],
     otherwise: [
-      "If a committed file differs, decide which is newer: `--keep-existing` keeps the clone's, `--overwrite` takes the kit's.",
+      "If a committed file differs, keep the newer: `--keep-existing` keeps the clone's, `--overwrite` takes the kit's.",
       "If it names another revision, check that out, unless you have deployed a later one.",
     ],
   };
@@ -42,17 +42,17 @@ export function restoreFromS3(env: Environment, gvfx: string): RunbookStep {
   return {
     title: "restore the data from S3",
     actions: [
-      `See what S3 has. Later writes are lost: ${code(`${gvfx} data backups --from s3`)}.`,
+      `List the recovery points. Later writes are lost: ${code(`${gvfx} data backups --from s3`)}.`,
       `Restore the newest recovery point: ${code(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
       `Start Postgres, MinIO, Convex and the backups: ${code(`${gvfx} deploy data-plane --alone`)}.`,
     ],
     proves: "the running database is the restored one",
     normal:
-      "the hashes equal those in the restore's report, except that of Convex's lease table, which it rewrites when it starts",
+      "the hashes equal those in the restore's report, except for Convex's lease table, which it rewrites at startup",
     look: [`${gvfx} data fingerprint`],
     otherwise: [
-      "If a job refuses an empty volume, the restore is missing. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",
-      "If the key does not open the repository, it was rotated after this kit was created. Use a later kit.",
+      "If a job refuses an empty volume, the restore has not run. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",
+      "If the key does not open the repository, it has been rotated. Use a later kit.",
     ],
   };
 }
@@ -61,19 +61,28 @@ export function resumeTrading(gvfx: string): RunbookStep {
   return {
     title: "reconcile, then resume trading",
     actions: [
-      "**Orders after the recovery point exist only at the exchange, and a kill switch that was set after it is off again.** " +
+      "**Orders after the recovery point exist only at the exchange, and a kill switch set after it is off again.** " +
         "Set every agent's kill switch, and compare the exchange's open orders and positions with the app's.",
       `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}, and clear the kill switches. ` +
-        "Before the cutover, give it to legacy instead.",
+        "Before the cutover, give the lease to legacy instead.",
       createNewKit(gvfx),
     ],
-    proves: "the platform has recovered",
-    normal: "one worker, fresh data, a current kit, and a backup within one `interval`",
-    look: [`${gvfx} lease status`, `${gvfx} status`],
+    proves: "trading has resumed",
+    normal: "one worker",
+    look: [`${gvfx} lease status`],
     otherwise: [
-      "If the exchange refuses the new machines, add their public addresses to the API key and to `egress.addresses`.",
-      `List the failed deployments: ${code(`${gvfx} why`)}.`,
+      "If the exchange rejects the new machines, add their public addresses to the API key and `egress.addresses`.",
     ],
+  };
+}
+
+export function verifyRecovery(gvfx: string): RunbookStep {
+  return {
+    title: "check the platform",
+    proves: "the platform has recovered",
+    normal: "fresh data, a current kit, and a backup within one `interval`",
+    look: [`${gvfx} status`],
+    otherwise: [`List the failed deployments: ${code(`${gvfx} why`)}.`],
   };
 }
 

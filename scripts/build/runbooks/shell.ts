@@ -9,11 +9,11 @@ export const terraformIn = (env: Environment, stack: string): string =>
   `terraform -chdir=${outputFolder(env.name)}/stacks/${stack}`;
 
 /** The paragraphs that set up the operator's shell. */
-export function credentials(env: Environment, gvfx: string): string[] {
+export function credentials(env: Environment, gvfx: string): [string, string] {
   return [
-    "Set the addresses and the operator's tokens first. `smoke`, `data` and `deploy foundation` " +
+    "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +
       "also need the credentials of a [first deploy](../../README.md#your-own-platform); " +
-      "`deploy foundation` needs its Consul token in place of this one.",
+      "`deploy foundation` needs that Consul token instead.",
     [
       "```sh",
       `eval "$(${gvfx.replace("npm run", "npm run --silent")} open --env)"`,

@@ -8,6 +8,7 @@ import {
   restoreKitFiles,
   resumeTrading,
   stopTrading,
+  verifyRecovery,
 } from "./recovery";
 import type { Runbook } from "./runbook";
 import { code, terraformIn } from "./shell";
@@ -20,23 +21,25 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
   return {
     name: "total-loss",
     title: "Everything is lost",
-    intro: [
+    symptom: [
       "No Nomad server is left. Consul, Vault, the registry and the laptop may be lost too. **Open positions stay at the exchange; manage them there.**",
-      "This page needs the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit. It rebuilds the platform with its old CA and secrets, " +
-        "so Convex keeps its instance secret and admin key. Writes since the last copy to S3 are lost: at most one `interval` and one run.",
-      "**Keep the order.** Run neither `secrets init` nor a `deploy` without a stack's name before step 5. If the laptop is left, skip step 1.",
+    ],
+    check: [
+      "You need the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit; without one, see [nomad-servers-lost.md](nomad-servers-lost.md). " +
+        "The rebuilt platform keeps its CA and secrets, Convex's admin key included. The RPO is one `interval` plus one run.",
       KIT_NOTE,
     ],
-    steps: [
+    action: [
+      "**Keep the order.** Before step 5, run neither `secrets init` nor `deploy` without a stack name. If you still have the laptop, skip step 1.",
       restoreKitFiles(gvfx),
       {
         title: "install an empty cluster",
         actions: [
-          "Make sure that the old machines stay off, and remove them from the tailnet.",
-          "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and what else is lost: [Consul's servers](../guides/existing-consul.md), an empty Vault if you use one, " +
+          "Keep the old machines off, and remove them from the tailnet.",
+          "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and whatever else is lost: [Consul's servers](../guides/existing-consul.md), an empty Vault if you use one, " +
             "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
           "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
-            "Remove `nomad.adopt`, and make sure that `dataPlane.initializeEmptyVolumes` is not set.",
+            "Remove `nomad.adopt`, and unset `dataPlane.initializeEmptyVolumes`.",
           firstDeployCredentials(gvfx),
           stopTrading(env),
           `Synthesize foundation: ${code(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
@@ -46,19 +49,19 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
         proves: "Nomad runs on the new machines",
         normal: "no change",
         look: [`${gvfx} diff foundation`],
-        otherwise: [`Check the machines with ${code(`${gvfx} doctor`)}, and repeat the step that failed.`],
+        otherwise: [`Check the machines with ${code(`${gvfx} doctor`)}, and repeat the failed step.`],
       },
       {
         title: "restore the secrets",
         actions: [
           `Store the secrets, and the cutover's switches and ledger: ${code(`${gvfx} kit restore KIT --secrets`)}.`,
-          `If you moved the traffic after the kit was created, set Consul's key ${traffic} to legacy or nomad again.`,
+          `If you moved the traffic after the kit was created, set the Consul key ${code(traffic)} to legacy or nomad again.`,
         ],
         proves: "the kit's keys open the off-site backup",
-        normal: "it lists recovery points",
+        normal: "a list of recovery points",
         look: [`${gvfx} data backups --from s3`],
         otherwise: [
-          "If S3 refuses the keys, create new ones there, and store them with `secrets put BACKUP_S3_KEY_ID --overwrite` and likewise `BACKUP_S3_SECRET_KEY`.",
+          "If S3 rejects the keys, create new ones there, and store them with `secrets put BACKUP_S3_KEY_ID --overwrite` and likewise `BACKUP_S3_SECRET_KEY`.",
           "If the data node's disk survived, its data is newer than any backup: in step 4 only deploy data-plane.",
         ],
       },
@@ -66,10 +69,10 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
       {
         title: "start the app without its worker",
         actions: [
-          `End the restore: ${code(`${gvfx} data restore --start`)}.`,
+          `Finish the restore: ${code(`${gvfx} data restore --start`)}.`,
           `Deploy the rest. The worker waits for the lease: ${code(`${gvfx} deploy app cutover`)}.`,
         ],
-        proves: "the API serves the restored data, and nothing trades",
+        proves: "the app has started",
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: [
@@ -78,5 +81,6 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
       },
       resumeTrading(gvfx),
     ],
+    verification: [verifyRecovery(gvfx)],
   };
 }

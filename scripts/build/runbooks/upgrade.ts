@@ -1,6 +1,7 @@
 /** A newer Nomad or Consul on the nodes. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
+import { code } from "./shell";
 
 export function upgrade(env: Environment, gvfx: string): Runbook {
   const { nomad, consul } = env.versions;
@@ -8,82 +9,80 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
   const order = [env.witness, ...env.nodes.filter(({ name }) => name !== data.name), data].map(({ name }) => name);
   return {
     name: "upgrade",
-    title: "A newer Nomad or Consul",
-    intro: [
-      `The nodes run Nomad ${nomad.version} and Consul ${consul.version}, pinned in the environment file by version, address and checksum. ` +
-        `An upgrade is a change of these and a deploy of foundation, which takes one node after the other: ${order.join(", ")}. ` +
-        `The witness first, since it carries no work and a bad version shows there; the node with the data last. ` +
-        `What runs goes on: agents are restarted, tasks are not.`,
-      "The order of things: Consul's servers (yours, not the platform's) before its agents; " +
-        "Consul's agents before or with Nomad, since Nomad asks them; " +
-        "one minor version at a time, as their publisher's upgrade guides say; " +
-        "Nomad's servers before its clients, which here are one agent, " +
-        "so for the time of the deploy an older server may lead newer ones. " +
-        "Vault, if you use it, is independent: any version that `gvfx doctor` accepts.",
-      "`versions.consul` applies only to the agents that foundation installed. Upgrade your own Consul on a node yourself, in step 4, and never during a deploy. " +
-        "While it restarts, that node resolves no service names, and a worker on it renews its lease at the other servers (`lease.fallback`).",
-      "The end-to-end tests do one step of both in the lab, under 200 requests a second (`__tests__/e2e/upgrade.e2e.test.ts`): run it with the versions that you go from and to.",
+    title: "Upgrade Nomad or Consul",
+    symptom: [
+      `You need a newer version than the environment file pins (here Nomad ${nomad.version} and Consul ${consul.version}).`,
     ],
-    steps: [
+    check: [
+      "Upgrade one minor version at a time: Consul's servers, then its agents, and Nomad with or after them. " +
+        "Vault is independent: use any version that `gvfx doctor` accepts.",
       {
-        title: "what the new versions ask for",
-        proves: "nothing that the platform relies on is gone",
+        title: "read the upgrade notes",
+        proves: "the platform needs no removed feature",
         normal:
-          "no note between the two versions names what is used here: workload identity, system jobs, host volumes, the Docker driver, Consul's sessions",
+          "no note between the two versions affects workload identity, system jobs, host volumes, the Docker driver or Consul sessions",
         look: [`${gvfx} doctor`],
         otherwise: [
-          "a version is left out by the guide: go by the one it names in between",
-          "a setting is renamed: change it in constructs/cluster first, and see it in the lab",
+          "If the notes require an intermediate version, upgrade to that first.",
+          "If a setting was renamed, change it in `constructs/cluster`, and test it in the lab.",
         ],
       },
       {
-        title: "it works in the lab",
-        proves: "these very versions take this configuration, and a rollout loses nothing",
-        normal: "0 failed requests, 2 of 3 servers at least, no overlap of workers",
+        title: "rehearse in the lab",
+        proves: "your current versions upgrade to the lab's under load",
+        normal: "no failed request, at least two servers up, and no overlap of workers",
         look: [
-          "GVFX_UPGRADE_FROM_NOMAD=<version that runs> GVFX_UPGRADE_FROM_CONSUL=<version that runs> npx jest --config jest.e2e.config.js upgrade",
+          "GVFX_UPGRADE_FROM_NOMAD=<current> GVFX_UPGRADE_FROM_CONSUL=<current> npx jest --config jest.e2e.config.js upgrade",
         ],
-        otherwise: ["read what the node said: npm run gvfx -- lab logs witness"],
+        otherwise: [`Read the node's logs: ${code(`${gvfx} lab logs witness`)}.`],
       },
+    ],
+    action: [
       {
-        title: "a way back",
-        proves: "what Nomad knows can be put back: an older version does not read what a newer one wrote",
-        normal: "a file, and a backup that is not older than an hour",
+        title: "take a snapshot",
+        proves: "a rollback is possible, although an older Nomad cannot read a newer one's state",
+        normal: "a snapshot file, and a backup less than an hour old",
         look: ["nomad operator snapshot save before-upgrade.snap", `${gvfx} data backups`],
-        otherwise: ["a backup failed: mend that first (docs/guides/backup.md)"],
+        otherwise: ["Fix a failed [backup](../guides/backup.md) first."],
       },
       {
-        title: "Consul's servers, where Consul is upgraded",
+        title: "upgrade your own Consul",
+        actions: [
+          "`versions.consul` applies only to agents that foundation installed. Upgrade your servers and other agents yourself, never during a deploy.",
+          "Restart one server at a time, the leader last: with two down, Consul loses its quorum and the worker stops. " +
+            "While a node's Consul restarts, it resolves no service names, and its worker renews the lease at the other servers (`lease.fallback`).",
+        ],
         proves: "no agent is newer than its servers",
-        normal: "every server has the new version, and one leads",
+        normal: "every server is a voter on the new version, and one leads",
         look: ["consul members", "consul operator raft list-peers"],
-        otherwise: [
-          "by their own procedure, followers first, the leader last; wait for each to be a voter again",
-          "if they run on the nodes, restart only one at a time: with two down, Consul has no quorum and the worker stops",
-        ],
+        otherwise: ["Wait until each server is a voter before you restart the next."],
       },
       {
-        title: "the nodes",
-        proves: "each server is healthy in the new version before the next one is touched",
-        normal: `in the environment file, versions.nomad and versions.consul with the publisher's SHA256SUMS; the plan changes the steps of ${order.length} nodes and nothing else`,
-        look: [`${gvfx} diff foundation`, `${gvfx} deploy foundation`, "nomad server members", "nomad node status"],
+        title: "upgrade the nodes",
+        actions: [
+          "In the environment file, set version, URL and checksum (from the publisher's SHA256SUMS) in `versions.nomad` and `versions.consul`.",
+          `${code(`${gvfx} diff foundation`)} must change only the rollout steps of ${order.length} nodes.`,
+          `${code(`${gvfx} deploy foundation`)} upgrades ${order.join(", ")} in turn, each once the previous one is healthy: ` +
+            "the witness runs no jobs, and the data node is last. Agents restart, tasks do not. An older server may lead newer ones meanwhile.",
+        ],
+        proves: "every node has rejoined",
+        normal: "three servers and two clients on the new version",
+        look: ["nomad server members", "nomad node status"],
         otherwise: [
-          "the deploy stops at a node: no further one was touched, and two servers of the former version are the quorum. " +
-            "The message says what is wrong; deploy again when it is mended",
-          `the new version does not start: Nomad reads nothing that a newer version wrote. ` +
-            `Take the former one back in the environment file; ` +
-            `on the node that was touched, if it runs jobs, nomad node drain -enable -self, ` +
-            `then systemctl stop nomad and rm -r ${env.nomad.dataDir} (volumes are elsewhere), and deploy again: ` +
-            `it joins the other two as a new server. ` +
-            `Do this on one node only: without Vault, that directory holds the secrets. On an adopted cluster, first check that no volume and no Consul data lies below it. ` +
-            `When all three have the new version: the snapshot (docs/runbooks/quorum-loss.md)`,
+          "If the deploy stops at a node, later nodes are untouched and the other two keep the quorum. Fix the reported error, and deploy again.",
+          "If the new version does not start, revert it in the environment file. " +
+            `On the failed node, run ${code("nomad node drain -enable -self")} if it runs jobs, then ${code("systemctl stop nomad")} and ${code(`rm -r ${env.nomad.dataDir}`)}. ` +
+            "Deploy again: it joins as a new server. " +
+            "**Do this on one node only:** without Vault, that directory holds the secrets. On an adopted cluster, first check that it holds no volume and no Consul data.",
+          "Once all three are upgraded, a rollback means restoring the snapshot on an [empty cluster](nomad-servers-lost.md).",
         ],
       },
+    ],
+    verification: [
       {
-        title: "all is well",
-        proves: "nothing was lost on the way",
-        normal:
-          "three servers and two clients of the new version, no failed deployment, one worker; a deploy would change nothing",
+        title: "check the platform",
+        proves: "the platform is healthy",
+        normal: "three voters, no failed deployment, one worker, and no pending change",
         look: [
           "nomad operator autopilot health",
           `${gvfx} why`,
@@ -91,7 +90,7 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
           `${gvfx} smoke`,
           `${gvfx} diff`,
         ],
-        otherwise: [`see why a deployment failed: ${gvfx} why`],
+        otherwise: ["Apply the fix that the failing command prints."],
       },
     ],
   };

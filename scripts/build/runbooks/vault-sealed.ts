@@ -5,40 +5,47 @@ import { code, credentials } from "./shell";
 
 export function vaultSealed(env: Environment, gvfx: string): Runbook {
   const addresses = serverAddresses(env);
+  const status = addresses.map((server) => `vault status -address ${server}`);
   return {
     name: "vault-sealed",
     title: "Vault is sealed",
-    intro: [
-      "This page applies only to an environment with a `vault` section.",
-      "Running tasks keep their secrets and are not restarted. " +
-        "A new allocation cannot start until Vault answers: a new version, a rescheduled allocation, the next backup. " +
-        "**The worker has one allocation. If that is lost meanwhile, nothing trades until Vault is unsealed.** " +
+    symptom: [
+      "In an environment with a `vault` section, the guardian pages with `vault`. Running tasks keep their secrets, " +
+        "but no new allocation starts: no deploy, rescheduling or backup. " +
+        "**If the worker is lost meanwhile, nothing trades until Vault is unsealed.** " +
         "Do not deploy, drain or reboot a node until then.",
-      ...credentials(env, gvfx),
     ],
-    steps: [
+    check: [
+      ...credentials(env, gvfx),
       {
         title: "find the sealed servers",
-        proves: "Vault is the cause, and not the network",
-        normal: "every server answers Sealed false, and one is active",
-        look: addresses.map((server) => `vault status -address ${server}`),
+        proves: "Vault is the cause, not the network",
+        normal: "`Sealed true`",
+        look: status,
         otherwise: [
-          "If a server does not answer, start it.",
-          "If its certificate is refused, check `VAULT_CACERT` and the certificate's expiry.",
+          "If a server does not respond, start it.",
+          "If its certificate is rejected, check `VAULT_CACERT` and the certificate's expiry.",
         ],
       },
+    ],
+    action: [
       {
         title: "unseal each server",
-        proves: "secrets can be read again",
-        normal: "Sealed false, once you have repeated the command with as many keys as the threshold",
-        look: addresses.map((server) => `vault operator unseal -address ${server}`),
+        actions: [
+          `Repeat with as many keys as the threshold: ${addresses.map((server) => code(`vault operator unseal -address ${server}`)).join(", ")}. ` +
+            "Never pass a key as an argument: the shell history would keep it.",
+        ],
+        proves: "secrets are readable",
+        normal: "`Sealed false` on every server, and one is active",
+        look: status,
         otherwise: [
-          "The command prompts without echo. Never pass a key as an argument: the shell's history keeps it.",
-          "With auto-unseal, fix the connection to the key service and restart Vault. If it was sealed by hand, use the recovery keys.",
+          "With auto-unseal, fix the connection to the key service and restart Vault. If it was sealed manually, use the recovery keys.",
         ],
       },
+    ],
+    verification: [
       {
-        title: "pending allocations have started",
+        title: "check the platform",
         proves: "nothing waits for a secret",
         normal: "no failed deployment, no pending allocation, one worker, a recent backup",
         look: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
