@@ -174,7 +174,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
 }
 
 const RESTORE_HELP = `
-Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. docs/guides/restore.md is the runbook.`;
+Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. See docs/guides/restore.md.`;
 
 const CREDENTIALS = `
 Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and
