@@ -66,10 +66,10 @@ async function save(source, file) {
   await pipeline(answer, counting, createWriteStream(file, { mode: 0o600 }));
   const sum = hash.digest();
   const said = source.digestHeader === undefined ? undefined : answer.headers[source.digestHeader];
-  if (typeof said === "string" && said !== `sha-256=${sum.toString("base64")}`) throw new Error("what arrived is not what it said it would send: its digest differs");
+  if (typeof said === "string" && said !== `sha-256=${sum.toString("base64")}`) throw new Error("the received data does not match the announced digest");
   // All three are gzip, which ends with a checksum: a snapshot that was cut off is found here.
   await pipeline(createReadStream(file), createGunzip(), new Writable({ write: (_chunk, _encoding, done) => done() })).catch((error) => {
-    throw new Error(`what it sent is no whole archive (${describe(error)})`);
+    throw new Error(`it sent an incomplete archive (${describe(error)})`);
   });
   return { taken: true, bytes, sha256: sum.toString("hex") };
 }

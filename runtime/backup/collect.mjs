@@ -30,7 +30,7 @@ export async function collect(run, settings, access, { now, log, pauseMs }) {
   /** @type {string[]} */
   const warnings = [];
   for (const bucket of settings.buckets) {
-    if (!(await s3.versioned(bucket))) warnings.push(`the bucket ${bucket} is not versioned: an object that is deleted during a backup is missing from it; start gvfx-objectstore anew, whose task buckets sets that`);
+    if (!(await s3.versioned(bucket))) warnings.push(`the bucket ${bucket} is not versioned: an object that is deleted during a backup is missing from it; restart gvfx-objectstore, whose task buckets enables versioning`);
   }
   const objects = await copyObjects(s3, settings.buckets, {
     folder: run.path("objects"),
@@ -79,10 +79,10 @@ async function dumped(run, settings, now) {
     const facts = run.facts("dumped");
     if (facts) {
       const absent = DUMP_FACTS.filter((name) => !facts[name]);
-      if (absent.length > 0) throw new Error(`the dump does not say its ${absent.join(", ")}: the task database and this program are of different versions; deploy data-plane`);
+      if (absent.length > 0) throw new Error(`the dump does not report its ${absent.join(", ")}: the task database and this program are of different versions; deploy data-plane`);
       return Object.fromEntries(DUMP_FACTS.map((name) => [name, facts[name]]));
     }
-    if (now() > until) throw new Error(`no dump of Postgres after ${settings.stepMs / 1000} s, so no row says which objects belong to it: the log of the task database says why`);
+    if (now() > until) throw new Error(`no dump of Postgres after ${settings.stepMs / 1000} s, so its objects cannot be determined: see the log of the task database`);
     await pause(LOOK_MS);
   }
 }

@@ -68,7 +68,7 @@ async function main() {
   const log = (/** @type {string} */ message) => console.log(`${step}: ${clean(message)}`);
   if (step === "mirror") return mirror(file, log);
   if (step !== "collect" && step !== "report") {
-    console.error("backup: say which step: collect, report or mirror");
+    console.error("backup: specify a step: collect, report or mirror");
     return 2;
   }
   const run = new Run(join(required("NOMAD_ALLOC_DIR"), "data"));

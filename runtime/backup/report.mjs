@@ -87,7 +87,7 @@ function expectedRepositories(before, dataNode, backupNode) {
 function otherRepository(run, expected, repository) {
   if (expected === undefined || expected === repository || run.read("accepted") !== undefined) return undefined;
   if (expected === UNRECORDED && run.read("new-repository") === undefined) return undefined;
-  return `the repository on the volume gvfx-backup is not the one of the runs before ` +
+  return `the repository on the volume gvfx-backup is not the one that earlier runs used ` +
     `(it is ${repository.slice(0, 8) || "unknown"}, it was ${expected.slice(0, 8)}): ` +
     `the disk is not mounted, or was replaced. Mount it. If it was replaced, accept the new one: touch accept-repository in the volume's folder (docs/guides/backup.md)`;
 }
@@ -111,7 +111,7 @@ export async function report(run, settings, access, runtime) {
   // One alert when the failures begin, and one when they end. In between, the guardian and the dead man's switch alert.
   if (failure !== undefined && !failedBefore) await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === undefined && failedBefore) await alert(settings, access, runtime, "info", "the backup works again", after.items);
-  if (warning !== undefined && warning !== before.warning) await alert(settings, access, runtime, "warning", `the backup is not whole: ${warning}`, after.items);
+  if (warning !== undefined && warning !== before.warning) await alert(settings, access, runtime, "warning", `the backup is incomplete: ${warning}`, after.items);
   if (failure === undefined && after.items.recoveryPoint !== before.recoveryPoint) await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) => runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`));
   runtime.log(failure === undefined ? `stored as ${after.items.snapshot}, recovery point ${after.items.recoveryPoint}${warning ? `; ${warning}` : ""}` : `failed: ${failure}`);
   return failure === undefined;

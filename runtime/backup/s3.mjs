@@ -36,7 +36,7 @@ const unescaped = (text) => decodeURIComponent(text.replaceAll("+", "%20"));
  * @returns {{ versions: Version[], next: { key: string, versionId: string } | undefined }}
  */
 export function parsePage(xml) {
-  if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO answered the list of versions with something else");
+  if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
   // The request asks for it, since XML cannot hold every character of a key. A server that does not support it leaves this element out.
   const inUrlEncoding = element(xml, "EncodingType") === "url";
   const keyOf = (/** @type {string} */ body, /** @type {string} */ name) => {
@@ -51,7 +51,7 @@ export function parsePage(xml) {
   });
   if (element(xml, "IsTruncated") !== "true") return { versions, next: undefined };
   const key = keyOf(xml, "NextKeyMarker");
-  if (key === undefined) throw new Error("MinIO cut its list of versions without saying where it goes on");
+  if (key === undefined) throw new Error("MinIO truncated its version listing without a continuation marker");
   return { versions, next: { key, versionId: element(xml, "NextVersionIdMarker") ?? "" } };
 }
 
@@ -132,7 +132,7 @@ export class S3 {
     do {
       const query = new URLSearchParams({ "encoding-type": "url", "max-keys": String(PAGE), versions: "", ...(from ? { "key-marker": from.key, "version-id-marker": from.versionId } : {}) });
       const page = parsePage(await text(await this.get(`/${bucket}?${query.toString().replaceAll("+", "%20")}`)));
-      if (page.next && page.versions.length === 0) throw new Error(`MinIO cut its list of ${bucket} after nothing`);
+      if (page.next && page.versions.length === 0) throw new Error(`MinIO returned an empty, truncated listing of ${bucket}`);
       /** @type {Map<string, Version[]>} */
       const byKey = new Map();
       for (const version of [...held, ...page.versions]) byKey.set(version.key, [...(byKey.get(version.key) ?? []), version]);

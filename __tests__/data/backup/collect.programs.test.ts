@@ -121,7 +121,7 @@ test("waits for the dump, and gives up with where to look", async () => {
   const { status, output } = await collect({ stepMs: 600 });
   expect([status, output]).toEqual([
     1,
-    expect.stringMatching(/no dump of Postgres after 0\.6 s.*the log of the task database says why/),
+    expect.stringMatching(/no dump of Postgres after 0\.6 s.*see the log of the task database/),
   ]);
   expect(services.asked.filter((path) => path.includes("convex-"))).toEqual([]);
   expect(folder.step("failed")).toContain("no dump of Postgres");
@@ -205,12 +205,12 @@ describe("snapshots of the clusters", () => {
     [
       "planted: one that is cut off",
       () => (services.snapshot.vault = services.snapshot.vault.subarray(0, 12)),
-      /Vault gave no snapshot: what it sent is no whole archive/,
+      /Vault gave no snapshot: it sent an incomplete archive/,
     ],
     [
       "planted: one that arrives otherwise than it was sent",
       () => (services.snapshot.nomad = Buffer.from("another")),
-      /Nomad gave no snapshot: .*its digest differs/,
+      /Nomad gave no snapshot: .*does not match the announced digest/,
     ],
   ])("%s costs the backup of the data nothing, and is a warning", async (_what, arrange, expected) => {
     arrange();
@@ -299,9 +299,9 @@ test("a key is read as the store says that it wrote it", () => {
 });
 
 test("an answer that is no list is refused", () => {
-  expect(() => program.parsePage("<html>proxy</html>")).toThrow("something else");
+  expect(() => program.parsePage("<html>proxy</html>")).toThrow("invalid version listing");
   expect(() => program.parsePage("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
-    "without saying where it goes on",
+    "without a continuation marker",
   );
 });
 

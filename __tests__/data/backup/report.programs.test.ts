@@ -148,7 +148,7 @@ test("what a run lacks is alerted when it is new, and is in the status as long a
   await report();
   await report();
   expect(services.alerts.map(({ severity, summary }) => [severity, summary])).toEqual([
-    ["warning", "the backup is not whole: Consul gave no snapshot: it answered 500"],
+    ["warning", "the backup is incomplete: Consul gave no snapshot: it answered 500"],
   ]);
   expect(status()?.warning).toBe("Consul gave no snapshot: it answered 500");
   folder.write("steps/warnings", "");
@@ -213,7 +213,7 @@ describe("another repository than before", () => {
     expect(status()).toMatchObject({
       repository: REPOSITORY,
       failure: expect.stringMatching(
-        /is not the one of the runs before \(it is b2b2b2b2, it was a1a1a1a1\): the disk is not mounted.*touch accept-repository/,
+        /is not the one that earlier runs used \(it is b2b2b2b2, it was a1a1a1a1\): the disk is not mounted.*touch accept-repository/,
       ),
     });
     expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical"]);
@@ -242,7 +242,7 @@ describe("another repository than before", () => {
       await again({}, () => folder.write("steps/repository", REPOSITORY));
       expect([status()?.failure, status()?.warning, status()?.node]).toEqual([undefined, undefined, "server-2"]);
       await again();
-      expect(status()?.failure).toContain("is not the one of the runs before");
+      expect(status()?.failure).toContain("is not the one that earlier runs used");
     },
   );
 
@@ -259,7 +259,7 @@ describe("another repository than before", () => {
     await again();
     expect(status()).toMatchObject({
       repository: "unknown",
-      failure: expect.stringContaining("is not the one of the runs before"),
+      failure: expect.stringContaining("is not the one that earlier runs used"),
     });
   });
 });

@@ -49,7 +49,7 @@ export function assessCandles(
       return {
         series,
         verdict: "fail",
-        reason: `${interval}: not one candle in the last ${lengthText(now - window.from)}`,
+        reason: `${interval}: no candles in the last ${lengthText(now - window.from)}`,
       };
     return series.missing === 0
       ? { series, verdict: "pass" }
@@ -84,7 +84,7 @@ export function assessTimes(
     if (ahead) return { series, verdict: "inconclusive", reason: ahead };
     if (series.rows === 0 && mayBeEmpty(pair)) return { series, verdict: "pass" };
     if (series.rows === 0)
-      return { series, verdict: "fail", reason: `not one row in the last ${lengthText(now - window.from)}` };
+      return { series, verdict: "fail", reason: `no rows in the last ${lengthText(now - window.from)}` };
     if (series.gapCount === 0) return { series, verdict: "pass" };
     const { from, to } = series.gaps[0];
     return {
@@ -101,7 +101,7 @@ export function assessTimes(
 function aheadOf({ newest }: Series, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
   return ahead > AHEAD_MS
-    ? `its newest row is of ${newest}, ${lengthText(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
+    ? `its newest row is dated ${newest}, ${lengthText(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
     : undefined;
 }
 

@@ -72,7 +72,7 @@ async function answering(addresses: readonly string[], signal: AbortSignal | und
   throw new ProblemError(
     "no-api-answers",
     { failures },
-    `no api of the app answers, so nothing was ingested: ${failures.join("; ")}. ` +
+    `the app's API is unreachable, so nothing was ingested: ${failures.join("; ")}. ` +
       `Start it (for Nomad: deploy app, and look at the gateway of each node), or choose the other side with --side`,
   );
 }

@@ -34,12 +34,10 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
   const { journal, data } = sources;
   const earlier = new Map(journal.state.done.map((result) => [result.pair, result]));
   if (journal.resumed)
-    options.say(`goes on with ${journal.path}: ${earlier.size} of ${options.pairs.length} pairs are done`);
+    options.say(`resuming from ${journal.path}: ${earlier.size} of ${options.pairs.length} pairs are done`);
   const { open } = journal.state;
   if (open) {
-    options.say(
-      `an earlier run ended while it waited for the answer about ${open.pair}; asking the app's records what became of it`,
-    );
+    options.say(`an earlier run was interrupted while waiting for ${open.pair}; checking the app's records`);
     const fate = await followCall(data, open, options);
     const before = journal.state.begun.get(open.pair);
     journal.write({
@@ -118,10 +116,10 @@ async function backfillPair(
     rows += called.rows;
     step.advance(called.rows);
     if (called.writtenAs !== undefined && called.writtenAs !== pair)
-      notes = `the app takes ${pair} for ${called.writtenAs}, and wrote its rows there`;
+      notes = `the app treats ${pair} as ${called.writtenAs}, and wrote its rows there`;
     const after = await edgesOf(data, pair, settings);
     if (open.length > 0 && open.every((interval) => same(edges.get(interval), after.get(interval))))
-      return result("exhausted", notes ?? `the exchange gives nothing more of ${open.join(", ")}`);
+      return result("exhausted", notes ?? `the exchange has no more data for ${open.join(", ")}`);
     edges = after;
   }
 }

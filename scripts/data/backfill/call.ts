@@ -116,7 +116,7 @@ async function settle(
       if (fate.outcome === "abandoned")
         return {
           outcome: "failed",
-          note: `run ${fate.run.id} did not end within ${waiting.runTimeout}: the api that ran it is gone or hangs. The next ingest takes over its lock: repeat this command`,
+          note: `run ${fate.run.id} did not finish within ${waiting.runTimeout}: the API that ran it is down or hung. The next ingest takes over its lock: repeat this command`,
         };
       return {
         outcome: "failed",

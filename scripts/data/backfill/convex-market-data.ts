@@ -49,7 +49,7 @@ function timeOf(value: unknown, table: string, field: string): number {
     throw new ProblemError(
       "no-time",
       { table, field },
-      `${table} has a row whose ${field} is no time (${JSON.stringify(value)?.slice(0, 60)})`,
+      `${table} has a row whose ${field} is not a timestamp (${JSON.stringify(value)?.slice(0, 60)})`,
     );
   return ms;
 }

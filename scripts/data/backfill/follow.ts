@@ -60,7 +60,7 @@ export async function followCall(
     if (run?.finished) return { outcome: run.status === "succeeded" ? "succeeded" : "failed", run };
     if (run && clock() - began >= runTimeout.milliseconds) return { outcome: "abandoned", run };
     if (!run && clock() - began >= BEGINS_WITHIN.milliseconds) return { outcome: "never-began" };
-    if (run && !told) say(`its run ${run.id} goes on in the app; waiting for its end`);
+    if (run && !told) say(`its run ${run.id} is still running in the app; waiting for it to finish`);
     told ||= run !== undefined;
     await wait(LOOK_EVERY);
   }
@@ -89,7 +89,7 @@ export async function whenIdle(
         `the app's ingest has been busy for ${runTimeout} (run ${running.id}, ${running.trigger}), so no backfill could begin; ` +
           `look at GET /ops/ingestion/runs?source_type=bingx, and repeat this command: it continues where it stopped`,
       );
-    if (!told) say(`waits for the app's own ingest to end (run ${running.id}, ${running.trigger})`);
+    if (!told) say(`waiting for the app's own ingest to finish (run ${running.id}, ${running.trigger})`);
     told = true;
     await wait(IDLE_LOOK_EVERY);
   }

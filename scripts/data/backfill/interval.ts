@@ -13,7 +13,7 @@ export function intervalMs(interval: string): number {
   const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);
   if (!match)
     throw new RangeError(
-      `"${interval}" is no interval of candles: write a number and m, h, d, w or M, for example "1m"`,
+      `"${interval}" is not a candle interval: write a number and m, h, d, w or M, for example "1m"`,
     );
   return Number(match[1]) * UNITS[match[2]];
 }

@@ -86,7 +86,7 @@ export function openJournal(
   const release = lockFile(
     join(folder, LOCK),
     (pid) =>
-      `another backfill of this environment runs here (PID ${pid}); wait for it, or end it, and repeat this: it goes on where that one was`,
+      `another backfill of this environment is running here (PID ${pid}). Fix: wait for it or stop it, then repeat this command to resume`,
   );
   try {
     const unfinished = fresh

@@ -41,7 +41,7 @@ export async function measureCoverage(
   let unreachable = 0;
   const read = async (ask: () => Promise<readonly number[]>): Promise<Reading> => {
     signal?.throwIfAborted();
-    if (unreachable >= UNREACHABLE_IN_A_ROW) return { unread: "not asked for: Convex stopped answering" };
+    if (unreachable >= UNREACHABLE_IN_A_ROW) return { unread: "not queried: Convex stopped responding" };
     try {
       const times = await ask();
       unreachable = 0;

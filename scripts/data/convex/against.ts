@@ -186,7 +186,7 @@ async function compareSample(
   for (const id of left)
     report({
       place: `${table} ${id}`,
-      what: `${side} has this document, the snapshot has not`,
+      what: `${side} has this document, but the snapshot does not`,
       fix: "another client wrote since: stop the writers, and import again",
     });
   if (unlisted > 0) problems[problems.length - 1] = { ...problems[problems.length - 1], more: unlisted };

@@ -55,7 +55,7 @@ export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdic
     if (!file)
       return named !== undefined
         ? { verdict: "damaged", why: `${uri} is not among the stored files` }
-        : { verdict: "uncheckable", why: `${uri} is an address of another storage than this one's` };
+        : { verdict: "uncheckable", why: `${uri} points to another instance's storage` };
     return judge(file, checksum, size, `the stored file ${named ?? addressed}`);
   }
   if (uri!.startsWith("timescale://"))

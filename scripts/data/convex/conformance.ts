@@ -53,7 +53,7 @@ export async function* conformity(
       { tables, hasFiles },
       `Convex at ${access.address} has data (${tables.map(({ name }) => name).join(", ") || "stored files"}), ` +
         `all of which would be replaced; nothing was done\n` +
-        `Fix: start one for this alone, with an empty volume`,
+        `Fix: start a dedicated instance, with an empty volume`,
     );
 
   yield difference("another admin key is refused", async () => {
@@ -63,7 +63,7 @@ export async function* conformity(
     return answer instanceof ConvexFailure && answer.reason === "key-refused" ? undefined : shown(answer);
   });
   if (secret !== undefined)
-    yield difference("an admin key that is computed of the instance's secret is taken", async () => {
+    yield difference("an admin key computed from the instance secret is accepted", async () => {
       const key = computeAdminKey(await access.instanceName(), parseInstanceSecret(secret));
       await new ConvexInstance({ ...access, adminKey: async () => key }, { signal }).tables();
       return undefined;
@@ -72,7 +72,7 @@ export async function* conformity(
   await writeDataset(file("set.zip"), DATASET);
   const set = await validateSnapshot(file("set.zip"));
   const documents = set.tables.reduce((sum, table) => sum + table.documents, 0);
-  yield difference("a snapshot is taken in parts of 5 MiB, and every document written", async () => {
+  yield difference("a snapshot is imported in parts of 5 MiB, and every document written", async () => {
     const { written } = await importSnapshot(instance, set, { recordFolder: file("uploads"), signal });
     return written === documents ? undefined : `${written} of ${documents} documents`;
   });
@@ -82,11 +82,11 @@ export async function* conformity(
     const { problems } = await validateSnapshot(file("there.zip"));
     return listed(problems) ?? (await changed(file("set.zip"), file("there.zip")));
   });
-  yield difference("that export is taken by the convex CLI, and nothing is lost", async () => {
+  yield difference("that export is imported by the convex CLI, and nothing is lost", async () => {
     await importByCli(instance, cli, file("there.zip"), {});
     return against(set, instance);
   });
-  yield difference("environment variables are kept, of several lines too", async () => {
+  yield difference("environment variables are kept, including multi-line values", async () => {
     const value = "one 'two'\n$three = \"four\"";
     await cli.setEnvironment({ [VARIABLE]: value });
     const kept = (await cli.environment())[VARIABLE];

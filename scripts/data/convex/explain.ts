@@ -5,8 +5,8 @@ import { SshFailure } from "../../systems/ssh";
 
 export function explain(error: unknown): string {
   if (error instanceof Unreachable)
-    return `${error.message}. Nothing answers there as it should: is it running, and is this machine in the tailnet? See: gvfx doctor, and for the lab: gvfx lab status`;
+    return `${error.message}. Convex does not respond there: is it running, and is this machine in the tailnet? See: gvfx doctor, and for the lab: gvfx lab status`;
   if (error instanceof SshFailure)
-    return `ssh: ${error.message}. See which key and which address the environment names; a lab that was made anew has new keys: npm run lab`;
+    return `ssh: ${error.message}. Check the key and the address in the environment; a recreated lab has new keys: npm run lab`;
   return formatError(error);
 }

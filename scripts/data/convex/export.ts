@@ -32,7 +32,7 @@ export async function exportSnapshot(
 ): Promise<number> {
   const { includeFiles = true, progress = silentProgress, signal } = options;
   if (existsSync(out))
-    throw new Error(`${out} exists already, and is left alone; name another file with --out, or remove it`);
+    throw new Error(`${out} already exists and was not overwritten; name another file with --out, or remove it`);
   await mkdir(dirname(out), { recursive: true, mode: 0o700 });
   const partial = `${out}.part`;
   const deadline = Date.now() + BUSY_PATIENCE.milliseconds;
@@ -88,13 +88,13 @@ async function othersExport(
   const busy = async (): Promise<boolean> =>
     ["requested", "in_progress"].includes((await instance.exportState()) ?? "");
   if (!(await busy())) return;
-  const step = progress.step("wait for an export that runs already: the backend makes one at a time");
+  const step = progress.step("wait for a running export: the backend runs one at a time");
   do {
     if (Date.now() >= deadline) {
-      step.failed("it does not end");
+      step.failed("timed out");
       throw new Error(
-        `Convex of ${instance.access.side} has been making another export for longer than ${BUSY_PATIENCE}, ` +
-          `and makes one at a time; see ${instance.access.log ?? "its log"}. ` +
+        `Convex of ${instance.access.side} has been running another export for longer than ${BUSY_PATIENCE}, ` +
+          `and runs one at a time; see ${instance.access.log ?? "its log"}. ` +
           `A restart of the backend ends that export, and changes no data`,
       );
     }

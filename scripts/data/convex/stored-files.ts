@@ -43,7 +43,7 @@ export async function checkStoredFiles(
   const findings = new Findings();
   for (const [id, row] of expected) {
     const file = present.get(id);
-    if (!file) findings.add("missing", id, `the snapshot has this file, ${side} has not`);
+    if (!file) findings.add("missing", id, `the snapshot has this file, but ${side} does not`);
     else if (
       file.sha256 !== row.sha256 ||
       file.size !== row.size ||
@@ -57,7 +57,7 @@ export async function checkStoredFiles(
       );
   }
   for (const id of present.keys())
-    if (!expected.has(id)) findings.add("surplus", id, `${side} has this file, the snapshot has not`);
+    if (!expected.has(id)) findings.add("surplus", id, `${side} has this file, but the snapshot does not`);
 
   const step = progress.step(
     `fetch and hash the stored files of ${side}`,
@@ -77,7 +77,7 @@ export async function checkStoredFiles(
         findings.add(
           "lost",
           file.id,
-          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend does not say at which address it is" : ` (${storagePath(internalId)} answers 404)`}`,
+          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storagePath(internalId)} answers 404)`}`,
         );
         continue;
       }
@@ -98,7 +98,7 @@ export async function checkStoredFiles(
     step.failed("see below");
     throw error;
   }
-  step.done(`${whole} of ${present.size} files whole`);
+  step.done(`${whole} of ${present.size} files intact`);
   return {
     inSnapshot: expected.size,
     inInstance: present.size,
@@ -144,9 +144,9 @@ async function address(
 
 const FIXES = {
   missing: "import the snapshot again",
-  row: "the file was stored anew since; if nobody should have, import the snapshot again",
+  row: "the file was replaced since; if that is unexpected, import the snapshot again",
   surplus:
-    "it was stored since, or before without --replace-everything; if nobody should have, find out who writes there",
+    "it was stored since, or before without --replace-everything; if that is unexpected, find out who writes there",
   lost: "the object store lacks it: restore it from a backup (gvfx data restore), or import the snapshot again",
   content: "the object store changed it: restore it from a backup (gvfx data restore), or import the snapshot again",
 } as const;

@@ -26,7 +26,7 @@ interface Confirmed {
 function unconfirmed({ env, logError }: ActionContext, confirm: string | undefined, consequence: string): boolean {
   if (confirm === env.name) return false;
   logError(
-    `${consequence} Nothing was done; to do it, give the environment's name: --confirm ${env.name}${confirm === undefined ? "" : ` (not "${confirm}")`}`,
+    `${consequence} Nothing was done; to proceed, give the environment's name: --confirm ${env.name}${confirm === undefined ? "" : ` (not "${confirm}")`}`,
   );
   return true;
 }
@@ -119,26 +119,26 @@ async function recoverUndo(
 ): Promise<{ readonly restarted: boolean; readonly advice: string }> {
   const { env, gvfx } = context;
   const { volumesRoot, on } = onDataNode(context, run);
-  const again = `to go on: ${gvfx} data restore --undo --confirm ${env.name}`;
+  const again = `to resume: ${gvfx} data restore --undo --confirm ${env.name}`;
   const half = await on(halfDoneScript(volumesRoot)).catch(() => undefined);
   if (half === undefined)
     return {
       restarted: false,
-      advice: `${env.dataPlane.node} cannot be asked whether something was renamed: what was stopped stays so; ${again}`,
+      advice: `${env.dataPlane.node} cannot be checked for renamed volumes, so the stopped jobs stay stopped; ${again}`,
     };
   if (half.length > 0)
     return {
       restarted: false,
-      advice: `the volumes are of two states (${half.join("; ")}): start nothing on them; ${again}`,
+      advice: `the volumes are partly swapped (${half.join("; ")}): start nothing on them; ${again}`,
     };
   try {
     const steps = [defineStart(context, jobs, [...DATA_JOBS, ...ran])];
     await runProcedure({ steps }, { reporter: createBarReporter(context.progress) });
-    return { restarted: true, advice: `nothing is half done, and what was stopped runs again; ${again}` };
+    return { restarted: true, advice: `no volume is partly swapped, and the stopped jobs are running again; ${again}` };
   } catch (error) {
     return {
       restarted: false,
-      advice: `nothing is half done, and what was stopped could not be started again (${error instanceof Error ? error.message : String(error)}): ${gvfx} data restore --start`,
+      advice: `no volume is partly swapped, but the stopped jobs could not be restarted (${error instanceof Error ? error.message : String(error)}): ${gvfx} data restore --start`,
     };
   }
 }
@@ -159,8 +159,8 @@ export async function startAction(context: ActionContext): Promise<number> {
   const half = await on(halfDoneScript(volumesRoot));
   if (half.length > 0)
     throw new Error(
-      `the volumes on ${env.dataPlane.node} are of two states, since a restore broke off (${half.join("; ")}); nothing was started. ` +
-        `To go back to the data before it: ${gvfx} data restore --undo --confirm ${env.name}; ` +
+      `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
+        `To roll back to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
         `to resume it, repeat its command: --in-place with that --snapshot and --to`,
     );
   const jobs = access.jobs();
@@ -199,7 +199,7 @@ export async function discardAction(
     unconfirmed(
       context,
       confirm,
-      `This removes from ${to}, for good, ${beside ? "" : "the data that restores in place kept aside, and "}what was restored beside.`,
+      `On ${to}, this permanently removes ${beside ? "" : "the data that restores in place kept aside, and "}the data restored with --beside.`,
     )
   )
     return 1;

@@ -37,7 +37,7 @@ const SETTINGS = [
 const REMOVE_COMPLAINTS = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
 
 const asked = (sql: string, database: string, container: string): string =>
-  `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "Postgres could not answer about its data: $(tail -n 3 "$complaints" | tr '\\n' ' ')"
+  `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: $(tail -n 3 "$complaints" | tr '\\n' ' ')"
 ${sql}GVFX_END_OF_SQL`;
 
 /** Asks every database of a running server. @param container a name, or a shell variable with it */
@@ -103,5 +103,5 @@ export function serverOn(volume: string): string {
 for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do
   if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command 'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
 done
-[ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres does not run on this node`)}`;
+[ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }

@@ -24,7 +24,7 @@ export function prepareFolder(folder: string): string {
 for old in ${quoted(folder.replace(/-\d{8}T\d+Z$/, ""))}*; do
   [ "$(cat "$old/${STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
 done
-[ ! -e "$folder" ] || fail "$folder is there already, and was not left by a restore that broke off; look at it and move it away"
+[ ! -e "$folder" ] || fail "$folder already exists and was not left by an interrupted restore. Fix: inspect it and move it away"
 mkdir -p "$folder/raw" "$folder/volumes"
 chmod 0755 "$folder" "$folder/volumes"
 echo unfinished >"$folder/${STATE_FILE}"`;

@@ -30,7 +30,7 @@ export function runFolder(folder: string): string {
 /** Prints a file as it is. */
 export function readScript(path: string): string {
   return script(
-    `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is not whole; choose another restore point`)}\ncat ${quoted(path)}`,
+    `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
   );
 }
 
@@ -43,7 +43,7 @@ cd ${quoted(folder)}
 find . ! -type d ! -type f -printf 'other\\t%P\\n'
 find . -type f -printf '%s\\t%P\\n' >"$work/sizes"
 find . -type f -print0 | xargs -0 -r -P 2 -n 32 ${algorithm}sum >"$work/hashes"
-! grep -q '^\\\\' "$work/hashes" || fail "a file has a line end or a backslash in its name, and cannot be checked: $(grep -m 1 '^\\\\' "$work/hashes")"
+! grep -q '^\\\\' "$work/hashes" || fail "a file has a newline or a backslash in its name, and cannot be checked: $(grep -m 1 '^\\\\' "$work/hashes")"
 awk 'NR == FNR { hash = $1; path = $0; sub(/^[0-9a-f]+ [ *]\\.\\//, "", path); hashes[path] = hash; next }
   { tab = index($0, "\\t"); path = substr($0, tab + 1); print "file\\t" substr($0, 1, tab - 1) "\\t" hashes[path] "\\t" path }' "$work/hashes" "$work/sizes"`,
     {},
@@ -83,7 +83,7 @@ export function manifestAlgorithm(text: string): Algorithm {
   const found = ALGORITHMS.find((algorithm) => named.length === 1 && named[0] === algorithm);
   if (!found)
     throw new Error(
-      `the files of Postgres carry checksums of ${named.join(", ") || "no kind"}, which prove too little; ` +
+      `the files of Postgres carry checksums of ${named.join(", ") || "no kind"}, which are too weak; ` +
         `backups are made with --manifest-checksums=SHA256: choose a restore point of the platform's own job`,
     );
   return found;
@@ -138,7 +138,7 @@ export function postgresProblems(
   const bytes = found.files.reduce((sum, { size }) => sum + size, 0);
   if (found.files.length !== manifest.postgres.files || bytes !== manifest.postgres.bytes)
     problems.push(
-      `postgres has ${found.files.length} files with ${bytes} bytes, and the manifest says ${manifest.postgres.files} with ${manifest.postgres.bytes}`,
+      `postgres has ${found.files.length} files with ${bytes} bytes, but the manifest lists ${manifest.postgres.files} with ${manifest.postgres.bytes}`,
     );
   for (const { path, size, hash } of found.files) {
     const file = wanted.get(path);
@@ -175,7 +175,7 @@ export function parseInventory(lines: readonly string[]): Inventory {
         return object;
       } catch {
         throw new Error(
-          `objects.jsonl line ${index + 1} is no line of an inventory: the backup is damaged; choose another restore point`,
+          `objects.jsonl line ${index + 1} is not an inventory entry: the backup is damaged; choose another restore point`,
         );
       }
     });
@@ -190,7 +190,7 @@ export function inventoryProblems({ lines, digests }: Inventory, buckets: Backup
     const bytes = own.reduce((sum, { size }) => sum + size, 0);
     if (own.length !== told.objects || bytes !== told.bytes)
       return [
-        `objects.jsonl has ${own.length} objects with ${bytes} bytes in ${bucket}, and the manifest says ${told.objects} with ${told.bytes}`,
+        `objects.jsonl has ${own.length} objects with ${bytes} bytes in ${bucket}, but the manifest lists ${told.objects} with ${told.bytes}`,
       ];
     return (digests.get(bucket) ?? EMPTY) === told.digest
       ? []

@@ -67,18 +67,13 @@ export function parseFingerprint(lines: readonly string[]): Fingerprint {
       try {
         return lineSchema.parse(JSON.parse(line));
       } catch {
-        throw new Error(`Postgres answered something else than was asked: ${line.slice(0, 200)}`);
+        throw new Error(`unexpected response from Postgres: ${line.slice(0, 200)}`);
       }
     });
   const of = <K extends Line["kind"]>(kind: K) =>
     parsed.filter((line): line is Extract<Line, { kind: K }> => line.kind === kind);
   const [server] = of("server");
-  if (!server)
-    throw new ProblemError(
-      "no-fingerprint",
-      {},
-      "Postgres did not say which version it is: it ended before it answered",
-    );
+  if (!server) throw new ProblemError("no-fingerprint", {}, "Postgres exited before it reported its version");
   return {
     version: server.version,
     systemIdentifier: server.systemIdentifier,
@@ -155,10 +150,8 @@ export function serverProblems(
       `there is no database ${convexDatabase}, which is Convex's (there are ${found.databases.join(", ")})`,
     );
   else if (found.layout === "unknown" || found.layout === undefined)
-    problems.push(
-      `the database ${convexDatabase} has no tables of Convex that are known, so its files cannot be proven`,
-    );
-  else if (found.convex.length === 0) problems.push(`Convex's database ${convexDatabase} has no table of Convex`);
+    problems.push(`the database ${convexDatabase} has no known Convex tables, so its files cannot be verified`);
+  else if (found.convex.length === 0) problems.push(`Convex's database ${convexDatabase} has no Convex table`);
   return problems;
 }
 

@@ -56,7 +56,7 @@ export async function inspectJobs(
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
       if (tries >= ELECTION_TRIES || !LEADER_GONE.test(message))
-        return { unknown: `${DATA_JOBS.length} jobs could not be asked for: ${message}` };
+        return { unknown: `${DATA_JOBS.length} jobs could not be queried: ${message}` };
     }
     await sleep(every.milliseconds, undefined, { signal });
   }

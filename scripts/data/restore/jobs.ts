@@ -163,7 +163,7 @@ export class NomadDataJobs implements DataJobs {
       (allocations) => allocations.some((allocation) => counts(allocation) && isHealthy(allocation, deploys)),
       "job-not-healthy",
       (seen) =>
-        `${id} was started, and is not healthy ${within} later (${seen}); look: nomad job status -namespace ${this.namespace} ${id}`,
+        `${id} was started, and is not healthy ${within} later (${seen}); see: nomad job status -namespace ${this.namespace} ${id}`,
     );
   }
 
@@ -174,7 +174,7 @@ export class NomadDataJobs implements DataJobs {
       (allocations) => !allocations.some(isLeft),
       "job-still-runs",
       (left) =>
-        `${id} was told to stop, and still runs ${within} later (${left}); look: nomad job status -namespace ${this.namespace} ${id}`,
+        `${id} was told to stop, but is still running ${within} later (${left}); see: nomad job status -namespace ${this.namespace} ${id}`,
     );
   }
 

@@ -55,7 +55,7 @@ export function inspectScript(volumesRoot: string, images: readonly string[]): s
   return script(`root=${quoted(volumesRoot)}
 for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "missing $program"; done
 command -v docker >/dev/null && { docker info >/dev/null 2>&1 || echo "missing docker"; }
-[ -d "$root" ] || fail "$root, below which the node keeps its volumes, is not there; deploy foundation, or mount its disk"
+[ -d "$root" ] || fail "$root, the node's volume directory, does not exist; deploy foundation, or mount its disk"
 echo "free $(df -PB1 "$root" | awk 'NR == 2 { print $4 }')"
 [ ! -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || echo repository
 ${USERS_OF_VOLUME}
@@ -88,7 +88,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const freeBytes = Number(values("free")[0] ?? NaN);
   if (!Number.isSafeInteger(freeBytes))
-    throw new Error(`${name} did not say how much room it has, but: ${lines.slice(0, 3).join(" / ") || "nothing"}`);
+    throw new Error(`${name} did not report its free space; it printed: ${lines.slice(0, 3).join(" / ") || "nothing"}`);
   const [mounted, users] = [values("mounted"), values("user")];
   return {
     name,

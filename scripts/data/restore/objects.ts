@@ -28,7 +28,7 @@ const LOAD = `set -eu
 tries=0
 until printf '%s\\n%s\\n' "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" | mc --quiet alias set gvfx http://127.0.0.1:9000 --api S3v4 >/dev/null 2>&1; do
   tries=$((tries + 1))
-  [ "$tries" -lt ${START_SECONDS * 5} ] || { echo "MinIO did not accept its administrator within ${START_SECONDS} s" >&2; exit 1; }
+  [ "$tries" -lt ${START_SECONDS * 5} ] || { echo "MinIO did not accept the root credentials within ${START_SECONDS} s" >&2; exit 1; }
   sleep 0.2
 done
 for bucket in $BUCKETS; do

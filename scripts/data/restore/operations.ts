@@ -9,7 +9,7 @@ export class VerificationFailed extends Error {
   /** @param problems all that was found, the first of them in the message */
   constructor(readonly problems: readonly string[]) {
     super(
-      `${problems.length} ${problems.length === 1 ? "thing is" : "things are"} not as the backup says; the first: ${problems[0]}`,
+      `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
     );
     this.name = "NotProven";
   }

@@ -28,7 +28,7 @@ export function createRun(
 ): { readonly run: RestoreRun; readonly mutex: () => Promise<HeldMutex> } {
   if (takeOver !== undefined && !RUN_ID.test(takeOver))
     throw new Error(
-      `--take-over ${takeOver} is no run, so nothing was changed; give the twelve hex digits by which the refusal names it`,
+      `--take-over ${takeOver} is not a run id, so nothing was changed. Fix: give the twelve hex digits shown in the refusal`,
     );
   const on = async (name: string, text: string): Promise<string[]> =>
     runScript(access.machine(name), text, { variables: access.sshVariables });
@@ -58,8 +58,8 @@ export function createRun(
   async function release(): Promise<void> {
     await on(node, releaseScript(run)).catch((error: unknown) =>
       logError(
-        `${node} could not be told that this run is over (${error instanceof Error ? error.message : String(error)}), ` +
-          `so it refuses the next one; that one takes over with --take-over ${run.id}`,
+        `the restore lock on ${node} could not be released (${error instanceof Error ? error.message : String(error)}), ` +
+          `so the next restore will be refused. Fix: run that one with --take-over ${run.id}`,
       ),
     );
   }

@@ -29,22 +29,20 @@ export const WHOSE = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \
 /** Reads what WHOSE printed. @returns undefined when it is nobody's turn */
 export function parseOwner(lines: readonly string[]): RunOwner | undefined {
   const [, run, host, since] = lines.find((line) => line.startsWith("owner "))?.split(" ") ?? [];
-  return run === undefined
-    ? undefined
-    : { run, host: host || "an unknown machine", since: since || "an unknown moment" };
+  return run === undefined ? undefined : { run, host: host || "an unknown machine", since: since || "an unknown time" };
 }
 
 /** Why a run is refused, and how it goes on when the other one is dead. @param owner undefined while it is being made or removed */
 export function ownerProblem(node: string, folder: string, owner: RunOwner | undefined): RestoreProblem {
   if (!owner)
     return {
-      what: `another restore on ${node} begins or ends at this moment, or broke off as it began`,
-      fix: `run this again; when it stays so, on ${node}: rmdir ${folder}`,
+      what: `another restore on ${node} is starting or finishing, or was interrupted as it started`,
+      fix: `run this again; if it persists, on ${node}: rmdir ${folder}`,
     };
   const { run, host, since } = owner;
   return {
-    what: `run ${run} of ${host} restores on ${node} since ${since}, and two at a time would remove each other's work`,
-    fix: `wait for it; when it is dead (its command on ${host} is gone), take over what it left by the same command with --take-over ${run}`,
+    what: `run ${run} of ${host} has been restoring on ${node} since ${since}, and two at a time would remove each other's work`,
+    fix: `wait for it; if it is dead (its process on ${host} has exited), repeat this command with --take-over ${run}`,
   };
 }
 
@@ -76,7 +74,7 @@ ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${i
   printf '%s\\n' ${quoted(who)} >"$owner/${id}"
   echo ${MINE}
 else
-  [ -d "$owner" ] || fail "a restore cannot say on this node that it works here: $problem"
+  [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
   ${WHOSE}
 fi`);
 }

@@ -140,7 +140,7 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
     throw new ProblemError(
       "no-snapshot-list",
       {},
-      `restic printed no list of snapshots, so nothing is known of the backups: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
+      `restic printed no list of snapshots, so the backups cannot be listed: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
     );
   }
 }

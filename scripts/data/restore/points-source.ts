@@ -50,7 +50,7 @@ export async function findBackups(context: SourceContext, from: string, inspecte
   const { env } = context;
   const names = env.nodes.map(({ name }) => name);
   if (!["local", "s3", ...names].includes(from))
-    throw new Error(`--from ${from} is no place of backups: use local, s3, or an app node (${names.join(", ")})`);
+    throw new Error(`--from ${from} is not a backup location: use local, s3, or an app node (${names.join(", ")})`);
   const unreachable = (from === "local" ? (inspected?.nodes ?? []) : []).filter(isUnreachable);
   const usable = inspected?.nodes.filter((node) => !isUnreachable(node) && node.hasRepository).map(({ name }) => name);
   const candidates =
@@ -74,7 +74,7 @@ export async function findBackups(context: SourceContext, from: string, inspecte
   const [newest] = found.sort((a, b) => newestTime(b) - newestTime(a));
   if (!newest)
     throw new Error(
-      `${from === "local" ? "no node that answers has a" : `${from} has no`} repository of backups${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
+      `${from === "local" ? "no node that answers has a" : `${from} has no`} backup repository${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
         `${env.dataPlane.backup.s3 ? "restore from the second copy: --from s3" : "bring the node with the backups back; there is no second copy (dataPlane.backup.s3)"}`,
     );
   if (from === "local" && !isCurrent(newest))

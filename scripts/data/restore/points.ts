@@ -88,7 +88,7 @@ export function choosePoint(
     throw new ProblemError(
       "ambiguous-backup",
       { found: ids },
-      `${snapshot} is the beginning of ${ids.length} backups (${ids.join(", ")}); give more of the digits`,
+      `${snapshot} is a prefix of ${ids.length} backups (${ids.join(", ")}); give more of the digits`,
     );
   }
   const base = bases.find(({ id }) => id === found[0]);

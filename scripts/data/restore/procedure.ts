@@ -119,7 +119,7 @@ export async function runRestore(
       error: error.message,
       next: restarted
         ? [
-            "nothing was renamed; what was stopped runs again on the data as it was",
+            "nothing was renamed; the stopped jobs are running again on the unchanged data",
             `to try again: ${inPlaceCommand(gvfx, environment, request)}`,
           ]
         : adviseAfterFailure(plan, step, reached("stop-jobs"), gvfx),
@@ -207,7 +207,7 @@ async function performStep(
       await operations.markProven();
       return "";
     case "stop-backups":
-      return (await operations.stopBackups()).join(", ") || "none runs";
+      return (await operations.stopBackups()).join(", ") || "none running";
     case "stop-jobs":
       await operations.stopJobs(step.jobs, step.lostNode);
       return step.jobs.join(", ");
@@ -215,7 +215,7 @@ async function performStep(
       const users = await operations.volumeUsers();
       if (users.length > 0)
         throw new Error(`a volume is still in use, and this run renamed nothing: ${users.join("; ")}`);
-      return "nobody has a volume open";
+      return "no volume is in use";
     }
     case "swap":
       await operations.swap();
@@ -231,19 +231,19 @@ async function performStep(
 
 const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   pull: "pull images",
-  fetch: "restore the files beside",
+  fetch: "restore the files to a staging folder",
   "check-files": "check every file by its hash",
   "check-stream": "check the WAL and the objects since the base backup",
-  "prove-database": "start a Postgres on them, read every row",
+  "prove-database": "start Postgres on them, read every row",
   "load-objects": "load the objects, read them back",
   "prove-references": "look up every file that a row names",
-  "mark-proven": "note that it is proven",
-  "stop-backups": "stop a backup that runs",
+  "mark-proven": "mark the restore as verified",
+  "stop-backups": "stop any running backup",
   "stop-jobs": "stop the app and the data plane",
-  "prove-idle": "see that nobody uses the volumes",
+  "prove-idle": "check that no volume is in use",
   swap: "put the restored data in place",
   "start-jobs": "start the data plane",
-  remove: "remove what was rehearsed",
+  remove: "remove the rehearsal's data",
 };
 
 /** From the swap on, only finishing is safe. */
@@ -257,7 +257,7 @@ async function restartJobs(
 ): Promise<boolean> {
   const stop = steps.find((step) => step.kind === "stop-jobs");
   if (!stop) return false;
-  const shown = progress.step("start again what was stopped, on its data as it was");
+  const shown = progress.step("restart the stopped jobs on the unchanged data");
   try {
     await operations.startJobs([...stop.jobs].reverse());
     shown.done();

@@ -45,7 +45,7 @@ export function resticContainer({ image, place }: Repository, entrypoint: string
 }
 
 /** The last arms of a `case` over restic's error in $problem. */
-export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was made with another one; take the key of that time: the history of ops/backup has it (docs/guides/secrets.md)" ;;
+export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;`;
 
 /**

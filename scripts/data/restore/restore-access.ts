@@ -90,7 +90,7 @@ function lockOf({ images, name }: Environment): ImageLock {
   const unpinned = ROLES.filter((role) => lock[role].digest === null);
   if (unpinned.length > 0)
     throw new Error(
-      `${file} has no digest of ${unpinned.join(", ")}, so nobody knows which programs are to read the backups; ` +
+      `${file} has no digest of ${unpinned.join(", ")}, so the images that must read the backups are unknown; ` +
         `write the digests that the backups were made with (the file's history has them)`,
     );
   return lock;

@@ -67,7 +67,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
     logError(
       `This replaces the data of "${env.name}" with that of ${recoveryTime(plan.request.point).toISOString()}. ` +
-        `Nothing was changed; to do it: ` +
+        `Nothing was changed; to proceed: ` +
         `${inPlaceCommand(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );
     return 1;
@@ -120,7 +120,7 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
   const selector = parseSelector(options, now, gvfx);
-  const looking = progress.step("look at the nodes and the backups");
+  const looking = progress.step("inspect the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
     inspectNodes(env, access, signal),
     mode === "in-place" ? inspectJobs(access, signal) : undefined,
@@ -133,7 +133,7 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
       if (signal.aborted || proven.length === 0 || isRefusedTime(error)) throw error;
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}; ` +
-          `what was restored on ${destination} and proven needs no repository: ` +
+          `the verified restore on ${destination} needs no repository: ` +
           `${proven.map((record) => inPlaceCommand(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
         { cause: error },
       );
@@ -174,7 +174,7 @@ function targetOf(
 function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): PointSelector {
   if (snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(snapshot))
     throw new Error(
-      `--snapshot ${snapshot} is no restore point's id: give at least four of its hex digits; see: ${gvfx} data backups`,
+      `--snapshot ${snapshot} is not a restore point id: give at least four of its hex digits; see: ${gvfx} data backups`,
     );
   return {
     at: at === undefined ? undefined : parseMoment(at, now),
@@ -199,7 +199,7 @@ async function readRepository(
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(
-      `backup ${point.id.slice(0, 8)} has no manifest that can be read: it was not made by this platform's job, or is damaged; choose another: ${gvfx} data backups`,
+      `backup ${point.id.slice(0, 8)} has no readable manifest: it was not made by this platform's job, or is damaged; choose another: ${gvfx} data backups`,
     );
   return { point, from: backups.source, manifest };
 }

@@ -5,7 +5,7 @@ export type SecretFiles = Readonly<Record<string, string>>;
 
 /** Secrets are kept in memory on the node: a disk would remember them. The run's id follows. */
 export const SECRETS_PREFIX = "/dev/shm/gvfx-restore.";
-const SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, in which secrets are kept for as long as a program reads them"`;
+const SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
 
 /** A line that no base64 text has. */
 const END = "GVFX_END_OF_SECRET";
@@ -55,7 +55,7 @@ export function envFile(values: Readonly<Record<string, string>>): string {
     .map(([name, value]) => {
       if (/[\r\n]/.test(value))
         throw new Error(
-          `${name} has a line end in it, which no container can be given; correct it in the secret store`,
+          `${name} contains a newline and cannot be passed to a container. Fix: correct it in the secret store`,
         );
       return `${name}=${value}\n`;
     })

@@ -33,7 +33,7 @@ export function markProvenScript(
   readBack: string,
   restored: Pick<RestoreRecord, "point" | "from">,
 ): string {
-  return script(`for volume in ${each}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or not there: somebody removed what was restored; it is not proven"; done
+  return script(`for volume in ${each}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RECORD_FOLDER}`)}/; done
@@ -66,8 +66,8 @@ export function swapScript(volumesRoot: string, folder: string, stamp: string): 
 folder=${quoted(folder)}
 if [ ! -e "$folder/${STAMP_FILE}" ]; then
   # Nothing was renamed yet, and nothing is unless all of it is there.
-  [ "$(cat "$folder/${STATE_FILE}" 2>/dev/null)" = proven ] || fail "$folder is not proven; nothing was renamed"
-  for volume in ${each}; do [ -n "$(ls -A "$folder/volumes/$volume" 2>/dev/null)" ] || fail "$folder/volumes/$volume is empty or not there, though $folder is called proven: somebody moved it; nothing was renamed. Remove $folder and restore again"; done
+  [ "$(cat "$folder/${STATE_FILE}" 2>/dev/null)" = proven ] || fail "$folder is not verified; nothing was renamed"
+  for volume in ${each}; do [ -n "$(ls -A "$folder/volumes/$volume" 2>/dev/null)" ] || fail "$folder/volumes/$volume is empty or missing, although $folder is marked as verified; nothing was renamed. Remove $folder and restore again"; done
   echo ${quoted(stamp)} >"$folder/${STAMP_FILE}"
 fi
 stamp=$(cat "$folder/${STAMP_FILE}")
@@ -79,7 +79,7 @@ for volume in ${each}; do
     continue
   fi
   if [ -d "$root/$volume" ]; then
-    rmdir "$root/$volume" 2>/dev/null || { [ ! -e "$root/$volume${ASIDE}$stamp" ] || fail "$root/$volume${ASIDE}$stamp is there already: a swap broke off and somebody filled $root/$volume again; look at both"; mv "$root/$volume" "$root/$volume${ASIDE}$stamp"; }
+    rmdir "$root/$volume" 2>/dev/null || { [ ! -e "$root/$volume${ASIDE}$stamp" ] || fail "$root/$volume${ASIDE}$stamp already exists: a swap was interrupted and $root/$volume has been written to since; inspect both"; mv "$root/$volume" "$root/$volume${ASIDE}$stamp"; }
   fi
   mv "$new" "$root/$volume"
   echo "swapped $volume"
@@ -98,7 +98,7 @@ undone=
 stamp=
 for half in "$root"/${RESTORE_PREFIX}*/${STAMP_FILE}; do
   [ -e "$half" ] || continue
-  [ -z "$folder" ] || fail "the swaps of $folder and \${half%/*} broke off both: look at them; nothing was changed"
+  [ -z "$folder" ] || fail "the swaps of $folder and \${half%/*} were both interrupted: inspect them; nothing was changed"
   folder=\${half%/*}
   stamp=$(cat "$half")
 done
@@ -108,7 +108,7 @@ if [ -z "$folder" ]; then
   [ -n "$stamp" ] || fail "$root has no data from before a restore: it was discarded, or there was none; nothing was changed"
   if [ -z "$undone" ]; then
     for volume in ${each}; do
-      [ -d "$root/$volume${ASIDE}$stamp" ] || fail "the restore of $stamp kept no $volume: it was empty then, or discarded, and the other volumes alone are no whole state; nothing was changed. Restore another backup instead"
+      [ -d "$root/$volume${ASIDE}$stamp" ] || fail "the restore of $stamp kept no $volume: it was empty then, or discarded, and the other volumes alone are not a consistent state; nothing was changed. Restore another backup instead"
     done
   fi
 fi`;
@@ -128,7 +128,7 @@ export function undoScript(volumesRoot: string, moment: string): string {
   return script(`root=${quoted(volumesRoot)}
 ${CHOOSE}
 # An empty folder in a volume's place is removed; data there is not overwritten.
-free_place() { [ ! -d "$1" ] || rmdir "$1" 2>/dev/null || fail "$1 was filled while its data was aside: look at it and at $2"; }
+free_place() { [ ! -d "$1" ] || rmdir "$1" 2>/dev/null || fail "$1 was written to while its data was kept aside: inspect it and $2"; }
 if [ -n "$folder" ]; then
   for volume in ${each}; do
     new=$folder/volumes/$volume
@@ -177,7 +177,7 @@ done
 `;
   return script(`root=${quoted(volumesRoot)}
 half=$(${HALF_DONE.replaceAll("\n", "; ")})
-[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: end it, or go back (data restore --undo); nothing was removed"
+[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or roll back (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_PREFIX}"*; do
   [ -f "$folder/${STATE_FILE}" ] || continue
   rm -rf "$folder"

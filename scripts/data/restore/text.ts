@@ -31,7 +31,7 @@ export function formatPoints(
 
 function contents(manifest: BackupManifest | null | undefined): string[] {
   if (manifest === undefined) return [];
-  if (manifest === null) return ["has no manifest that can be read: not of this platform's job, or damaged"];
+  if (manifest === null) return ["has no readable manifest: not from this platform's job, or damaged"];
   const buckets = Object.values(manifest.objects);
   const taken = Object.entries(manifest.cluster).flatMap(([name, snapshot]) => (snapshot.taken ? [name] : []));
   const count = buckets.reduce((sum, { objects }) => sum + objects, 0);
@@ -61,8 +61,8 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
 
 export function formatProblems(problems: readonly RestoreProblem[]): string {
   return [
-    `Nothing was changed: ${problems.length === 1 ? "one thing is" : `${problems.length} things are`} in the way`,
-    ...problems.flatMap(({ what, fix }) => [`  ${what}`, `    To mend it: ${fix}`]),
+    `Nothing was changed: ${problems.length === 1 ? "one problem blocks" : `${problems.length} problems block`} the restore`,
+    ...problems.flatMap(({ what, fix }) => [`  ${what}`, `    Fix: ${fix}`]),
   ].join("\n");
 }
 

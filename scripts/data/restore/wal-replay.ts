@@ -97,7 +97,7 @@ export function parseReplayEnd(lines: readonly string[], base: BasePostgres, mar
     const reason = lines.filter((line) => !/^(last|status) /.test(line)).join(" ");
     throw new VerificationFailed([
       `the WAL is missing or corrupt before ${to.toISOString()} (the stream should reach ${mark.lsn}): ${reason}` +
-        (lastCommit ? `; the last readable commit is of ${lastCommit.time}` : ""),
+        (lastCommit ? `; the last readable commit is at ${lastCommit.time}` : ""),
     ]);
   }
   const inBase = ({ lsn }: Commit): boolean => position(lsn) < position(base.endLsn);

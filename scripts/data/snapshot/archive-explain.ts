@@ -3,7 +3,7 @@ import type { FileHandle } from "node:fs/promises";
 import { SnapshotError, type Problem } from "./types";
 
 const LOCAL_HEADER = 0x04034b50;
-const AGAIN = "Export again (gvfx data export), or copy the file anew and compare its SHA-256 with the original's";
+const AGAIN = "Export again (gvfx data export), or copy the file again and compare its SHA-256 with the original's";
 
 /** @param error what yauzl says of it */
 export async function unreadable(path: string, handle: FileHandle, size: number, error: Error): Promise<SnapshotError> {
@@ -30,7 +30,7 @@ async function explain(handle: FileHandle, size: number, { message }: Error): Pr
       };
     return {
       place: `the end of the file (byte ${size})`,
-      what: "the archive is truncated: its directory, which stands at the end, is missing",
+      what: "the archive is truncated: its directory, which comes at the end, is missing",
       fix: AGAIN,
     };
   }

@@ -13,7 +13,7 @@ const HAS_DESCRIPTOR = 8;
 const UNKNOWN_32 = 0xffffffff;
 const UNKNOWN_16 = 0xffff;
 
-const FIX = "The file was changed or damaged after the export. Export again, or copy the file anew";
+const FIX = "The file was changed or damaged after the export. Export again, or copy the file again";
 
 export interface Span {
   readonly entry: Entry;
@@ -83,7 +83,7 @@ export async function tailProblems(
       place: `bytes ${Math.min(seen.directoryEnd, next)} to ${Math.max(seen.directoryEnd, next)} of the file`,
       what:
         seen.directoryEnd < next
-          ? "they belong to nothing: they stand between the archive's directory and its end"
+          ? "they belong to nothing: they lie between the archive's directory and its end"
           : "the archive's directory runs into its end",
       fix: FIX,
     });
@@ -106,7 +106,7 @@ export async function layoutProblems(
         place: `bytes ${Math.min(expected, start)} to ${Math.max(expected, start)} of the file`,
         what:
           start > expected
-            ? `they belong to no member: they stand before ${JSON.stringify(entry.fileName)}`
+            ? `they belong to no member: they lie before ${JSON.stringify(entry.fileName)}`
             : `${JSON.stringify(entry.fileName)} overlaps the member before it`,
         fix: FIX,
       });
@@ -118,7 +118,7 @@ export async function layoutProblems(
     if (descriptor === undefined)
       problems.push({
         place: entry.fileName,
-        what: "the record behind its data does not agree with the archive's directory",
+        what: "the record after its data does not agree with the archive's directory",
         fix: FIX,
       });
     expected = descriptor === undefined ? limit : dataEnd + descriptor;
@@ -128,7 +128,7 @@ export async function layoutProblems(
       place: `bytes ${Math.min(expected, directoryStart)} to ${Math.max(expected, directoryStart)} of the file`,
       what:
         expected < directoryStart
-          ? "they belong to no member: they stand before the archive's directory"
+          ? "they belong to no member: they lie before the archive's directory"
           : "the last member runs into the archive's directory",
       fix: FIX,
     });

@@ -21,7 +21,7 @@ export async function* contents(archive: Archive, member: Member, signal?: Abort
     new SnapshotError(archive.path, {
       place: member.name,
       what,
-      fix: "The file was damaged or changed after the export. Export again, or copy the file anew",
+      fix: "The file was damaged or changed after the export. Export again, or copy the file again",
     });
   let read = 0;
   let crc = 0;
@@ -61,7 +61,7 @@ async function* atOnce(
   if (!member.compressed) return yield raw;
   const { buffer, engine } = await inflateWithEngine(raw, { info: true, maxOutputLength: member.bytes + 1 }).catch(
     (error: Error) => {
-      throw damaged(`its compressed data are broken (${error.message})`);
+      throw damaged(`its compressed data is corrupt (${error.message})`);
     },
   );
   if (engine.bytesWritten !== raw.length) throw damaged("bytes follow its compressed data");
@@ -93,7 +93,7 @@ async function* streamed(
   try {
     for await (const chunk of inflate) yield chunk as Buffer;
   } catch (error) {
-    throw damaged(`its compressed data are broken (${(error as Error).message})`);
+    throw damaged(`its compressed data is corrupt (${(error as Error).message})`);
   } finally {
     source.destroy();
     inflate.destroy();

@@ -158,7 +158,7 @@ class TableComparison {
         throw new SnapshotError(snapshot.path, {
           place: `${member.name} line ${line}`,
           what: scanner.problem || "the document has no _id",
-          fix: `All that is wrong: gvfx data validate ${snapshot.path}`,
+          fix: `To list all problems: gvfx data validate ${snapshot.path}`,
         });
       const { idStart, idEnd } = scanner;
       const id = (): string => buffer.toString("latin1", idStart, idEnd);
@@ -179,7 +179,7 @@ class TableComparison {
       throw new SnapshotError(snapshot.path, {
         place: "_storage/documents.jsonl",
         what: row,
-        fix: `All that is wrong: gvfx data validate ${snapshot.path}`,
+        fix: `To list all problems: gvfx data validate ${snapshot.path}`,
       });
     const member = snapshot.fileMember(row.id);
     return JSON.stringify([

@@ -68,7 +68,7 @@ export class LineChecker {
         const length = idEnd - idStart;
         if (length < SHORTEST_ID || length > LONGEST_ID) {
           const id = buffer.toString("utf8", idStart, idEnd);
-          if (!ID.test(id)) problem(line, `its _id ${JSON.stringify(id.slice(0, 50))} is no id of Convex`, "no id");
+          if (!ID.test(id)) problem(line, `its _id ${JSON.stringify(id.slice(0, 50))} is not a Convex id`, "no id");
         }
       }
       if (creationTime !== "float") problem(line, CREATION_TIME[creationTime], creationTime);
@@ -91,6 +91,6 @@ const CREATION_TIME = {
   missing: "the document has no _creationTime, so an import would give it a new one",
   int64:
     "its _creationTime has no dot, so it is an int64: a JSON tool rewrote the file, and turned other floats to int64 as well",
-  other: "its _creationTime is no number",
+  other: "its _creationTime is not a number",
   float: "",
 } as const;

@@ -22,7 +22,7 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   const [first] = [...archive.problems, ...members.problems];
   if (first !== undefined) {
     await archive.close();
-    throw new SnapshotError(path, { ...first, fix: `${first.fix}. All that is wrong: gvfx data validate ${path}` });
+    throw new SnapshotError(path, { ...first, fix: `${first.fix}. To list all problems: gvfx data validate ${path}` });
   }
   const member = (table: string): Member | undefined =>
     table === STORAGE ? members.storage : members.tables.get(table);
@@ -52,7 +52,7 @@ async function* documentsOf(archive: Archive, member: Member | undefined): Async
         throw new SnapshotError(archive.path, {
           place: `${member.name} line ${lines + line}`,
           what: sound ? "the document has no _id" : scanner.problem,
-          fix: `gvfx data validate ${archive.path} says all that is wrong`,
+          fix: `gvfx data validate ${archive.path} lists all problems`,
         });
       documents.push({
         id: block.buffer.toString("latin1", scanner.idStart, scanner.idEnd),

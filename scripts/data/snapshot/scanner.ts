@@ -121,7 +121,7 @@ export class DocumentScanner {
         if (bytes[keyStart] === DOLLAR && keyEnd > keyStart) {
           const problem = first
             ? specialValueProblem(bytes, keyStart, keyEnd, this.at)
-            : "a field's name begins with $, which is kept for Convex's own notation";
+            : "a field's name begins with $, which is reserved for Convex's own notation";
           if (problem !== undefined) return this.fail(problem, keyStart);
         } else if (depth === 0 && bytes[keyStart] === UNDERSCORE) {
           if (same(bytes, keyStart, keyEnd, ID)) {
@@ -191,7 +191,7 @@ export class DocumentScanner {
     if (bytes[this.at] === COMMA) {
       this.at++;
       this.space();
-      return bytes[this.at] !== close || this.fail("a comma stands before the end of the object or list");
+      return bytes[this.at] !== close || this.fail("the object or list has a trailing comma");
     }
     return (
       bytes[this.at] === close ||
@@ -217,14 +217,14 @@ export class DocumentScanner {
       if (byte === QUOTE) break;
       if (byte !== BACKSLASH)
         return this.fail(
-          byte === NEWLINE ? "the line ends inside of a string" : "a control character stands in a string",
+          byte === NEWLINE ? "the line ends inside of a string" : "a string contains a control character",
           at,
         );
       byte = bytes[at + 1];
       if (ESCAPED[byte] === 1) at += 2;
       else if (byte === LOWER_U) {
         const unit = this.unit(at + 2);
-        if (unit === -1) return this.fail("a \\u in a string has no four hexadecimal digits behind it", at);
+        if (unit === -1) return this.fail("a \\u in a string is not followed by four hexadecimal digits", at);
         at += 6;
         if (unit >= 0xdc00 && unit <= 0xdfff)
           return this.fail(
@@ -240,7 +240,7 @@ export class DocumentScanner {
             );
           at += 6;
         }
-      } else return this.fail("a backslash in a string stands before what JSON does not escape", at);
+      } else return this.fail("a string contains an invalid escape sequence", at);
     }
     if (high >= 0x80) this.foreign = true;
     this.at = at + 1;
@@ -277,7 +277,7 @@ export class DocumentScanner {
     if (bytes[at] === DOT) {
       const fraction = ++at;
       while (bytes[at] >= ZERO && bytes[at] <= NINE) at++;
-      if (at === fraction) return bad("a number has no digit behind its dot");
+      if (at === fraction) return bad("a number has no digit after its decimal point");
       whole = at === fraction + 1 && bytes[fraction] === ZERO;
     }
     if (bytes[at] === LOWER_E || bytes[at] === UPPER_E) {

@@ -20,7 +20,7 @@ export function specialValueProblem(
     Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
   const name = text(keyStart, keyEnd);
   if (name !== "$bytes" && name !== "$float" && name !== "$integer")
-    return `a field is called ${JSON.stringify(name)}: names with $ are kept for Convex's own notation ($bytes, $float, $integer)`;
+    return `a field is called ${JSON.stringify(name)}: names with $ are reserved for Convex's own notation ($bytes, $float, $integer)`;
   if (bytes[value] !== QUOTE) return `the value of ${name} is not a string`;
   const end = bytes.indexOf(QUOTE, value + 1);
   let after = end + 1;

@@ -25,7 +25,7 @@ export function storageRow(text: string): StorageRow | string {
     return "its sha256 is not the base64 of 32 bytes";
   if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) return "its size is not a number of bytes";
   if (contentType !== undefined && contentType !== null && typeof contentType !== "string")
-    return "its contentType is not a text";
+    return "its contentType is not a string";
   return {
     id,
     sha256,

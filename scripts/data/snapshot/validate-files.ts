@@ -29,7 +29,7 @@ export async function validateFiles(
       problems.add(STORAGE, {
         place: STORAGE_DOCUMENTS,
         what: "the snapshot has no stored files: it was exported without --include-file-storage",
-        fix: "Export with files (gvfx data export does), or say that none are wanted: --without-files",
+        fix: "Export with files (gvfx data export does), or accept a snapshot without them: --without-files",
       });
     return undefined;
   }

@@ -24,7 +24,7 @@ export async function checkTableList(reading: Reading, { list, tables }: Snapsho
     if (typeof row === "string") return problems.add(TABLES, { place, what: row, fix });
     const twice = names.get(row.name);
     if (twice !== undefined)
-      problems.add(TABLES, { place, what: `the table ${row.name} is listed already, in line ${twice}`, fix });
+      problems.add(TABLES, { place, what: `the table ${row.name} is already listed, in line ${twice}`, fix });
     const holder = numbers.get(row.id);
     if (holder !== undefined && holder !== row.name)
       problems.add(TABLES, { place, what: `the number ${row.id} of ${row.name} belongs to ${holder} already`, fix });

@@ -92,7 +92,7 @@ async function hashFile(
     throw SnapshotError.inaccessible(
       path,
       `it cannot be read (${(error as Error).message})`,
-      "Copy it to a sound disk and try again",
+      "Copy it to a healthy disk and try again",
     );
   }
   const sha256 = hash.digest("hex");
