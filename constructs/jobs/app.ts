@@ -43,7 +43,7 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     // The ceiling of the drain: the longest call, a backfill or a training run.
     killTimeout: LONGEST_CALL,
     rationale:
-      "kill timeout 20 min: calls in flight are let finish before the app is told to stop, the longest takes that long; one canary, then one at a time",
+      "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time",
   });
 }
 

@@ -43,9 +43,9 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
     rationale:
-      `every ${backup.interval}: what a loss of both app nodes may cost; never two at once: ` +
-      `they would prune one repository; ` +
-      `each step is ended after ${STEP_LIMIT}, since what hangs would keep every later run from starting; ` +
+      `every ${backup.interval}: the RPO when both app nodes are lost; no overlapping runs: ` +
+      `they would prune the same repository; ` +
+      `each step times out after ${STEP_LIMIT}, since a hung run blocks all later ones; ` +
       `on the data node only while the other app node is unavailable: one lost node must not take data and backups`,
     group: {
       kind: "periodic",

@@ -36,7 +36,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.app,
     rationale:
-      "one copy, since Binance counts requests by address; what a restart misses is fetched by the next poll or backfill",
+      "one replica, since Binance limits requests by address; what a restart misses is fetched by the next poll or backfill",
     group: {
       kind: "singleton",
       name: "binance",
@@ -92,7 +92,7 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
     datacenter: env.nomad.datacenter,
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
-    rationale: `every ${every}, and never twice at once: a run goes on from the newest and the oldest row; kill timeout 10 s: a row that is there already is written again`,
+    rationale: `every ${every}, without overlap: a run resumes from the newest and the oldest row; kill timeout 10 s: writes are idempotent`,
     group: {
       kind: "periodic",
       parallel: true,

@@ -27,7 +27,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
     datacenter: env.nomad.datacenter,
     namespace: env.nomad.namespace,
     priority: PRIORITY.app,
-    rationale: "one copy; a new version is a second one until it is healthy",
+    rationale: "one replica; a new version runs as a canary until it is healthy",
     group: {
       kind: "replicated",
       name,

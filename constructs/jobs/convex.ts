@@ -21,7 +21,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
     rationale:
       "SIGINT: the only signal it handles; no canary: " +
       "a second backend takes the database lease, the first exits 0 on its next write, and a restart steals it back; " +
-      "beside its data: it is of no use without",
+      "runs on the data node: it is useless without its stores",
     ports: [
       { label: "api", to: DEFAULT_PORTS.convex, static: env.ports.convex },
       { label: "site", to: DEFAULT_PORTS.convexSite, static: env.ports.convexSite },

@@ -49,7 +49,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
     priority: PRIORITY.gateway,
     rationale:
       `a round every ${settings.probeIntervalMs / 1000} s, so each window holds twice the samples that its trigger needs; ` +
-      `kill timeout 10 s: it delivers what waits for at most five`,
+      `kill timeout 10 s: it flushes queued alerts for at most 5 s`,
     group: {
       kind: "singleton",
       name: "guardian",

@@ -67,7 +67,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
   return pinnedToData(env, {
     id: JOBS.objectstore,
     name: "objectstore",
-    rationale: `kill timeout ${env.dataPlane.killTimeout}: uploads in flight are let finish; no canary: two servers on one data folder corrupt it`,
+    rationale: `kill timeout ${env.dataPlane.killTimeout}: uploads in flight can finish; no canary: two servers on one data folder corrupt it`,
     ports: [{ label: "s3", to: DEFAULT_PORTS.objectstore, static: env.ports.objectstore }],
     services: [
       {

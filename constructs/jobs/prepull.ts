@@ -35,7 +35,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
     priority: PRIORITY.images,
     rationale:
       `every ${INTERVAL}: how long a new image may be on one node only; ${PULL_LIMIT} for a pull: ` +
-      `the largest image over a home line; what fails is left to the next run, and no deploy waits for it`,
+      `the largest image over a home line; the next run retries a failed pull, and no deploy waits for it`,
     group: {
       kind: "sysbatch",
       parallel: true,

@@ -33,9 +33,9 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
     // The first to be placed when a node is lost and room is short; preemption is off everywhere, since a preempted worker is replaced without waiting for it.
     priority: PRIORITY.worker,
     rationale:
-      `started again after ${AGAIN}, after ${FAILURES_A_MINUTE} failures in a minute elsewhere, and so for ever: ` +
-      `the lease keeps it single, and a minute without ingestion is a gap; kill timeout ${killTimeout}: ` +
-      `the worker's ${env.lease.stopGrace}, the kill and giving the lease back; shutdown delay 1 s: nobody calls it; ` +
+      `restarted after ${AGAIN}, and rescheduled without limit after ${FAILURES_A_MINUTE} failures in a minute: ` +
+      `the lease keeps it a singleton, and a minute without ingestion is a gap; kill timeout ${killTimeout}: ` +
+      `the worker's ${env.lease.stopGrace}, the kill and releasing the lease; shutdown delay 1 s: nobody calls it; ` +
       `no stop_on_client_after, no lost_after: both measured worse`,
     contentHashes: { variables: variablesHash(variables) },
     group: {
