@@ -7,11 +7,11 @@ export const BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "sto
 /** What to do, in order, before trading resumes on restored data. */
 export function beforeTrading(environment: string, gvfx: string): string[] {
   return [
-    `${APP_JOBS.join(" and ")} are stopped and stay so. ` +
-      `Kill switches are restored data: one that was set after the restore point is off again. ` +
-      `Only the exchange knows the orders since then`,
+    `${APP_JOBS.join(" and ")} stay stopped. ` +
+      `Kill switches are restored too: one set after the restore point is off again. ` +
+      `Later orders exist only at the exchange`,
     ELSEWHERE,
-    `to keep workers from trading once the app runs, set the owner in Consul to nobody, set every kill switch, ` +
+    `to prevent trading when the app starts, set the owner in Consul to nobody, set every kill switch, and ` +
       `reconcile with the exchange: docs/runbooks/resume-trading.md`,
     `to start the app of "${environment}": ${gvfx} data restore --start`,
   ];
@@ -33,32 +33,32 @@ export function adviseAfterFailure(
     case "stop-jobs":
     case "prove-idle":
       return [
-        `the data is as it was; ${stopped ? "jobs of the data plane may be stopped" : "nothing was stopped"}`,
-        `to go on: ${again}`,
-        `to leave it, and start everything on the old data: ${gvfx} data restore --start`,
+        `the data is unchanged; ${stopped ? "data-plane jobs may be stopped" : "nothing was stopped"}`,
+        `to resume: ${again}`,
+        `to abort, and start everything on the old data: ${gvfx} data restore --start`,
       ];
     case "swap":
       return [
         "only some volumes may be in place: start nothing on them; the steps above show which jobs were stopped",
-        `to go on where it ended: ${again}`,
-        `to go back to the data before: ${undo}`,
+        `to resume: ${again}`,
+        `to revert to the previous data: ${undo}`,
       ];
     case "start-jobs":
       return [
         "the restored data is in place; the data plane did not start",
-        `see why: ${gvfx} why gvfx-postgres gvfx-objectstore gvfx-convex`,
+        `to diagnose: ${gvfx} why gvfx-postgres gvfx-objectstore gvfx-convex`,
         `to start it again, and then the app: ${gvfx} data restore --start`,
-        `to go back to the data before: ${undo}`,
+        `to revert to the previous data: ${undo}`,
       ];
     case "remove":
       return [
         `the rehearsal is done; ${folder} on ${request.target} was not removed; ` +
-          `to remove it, and nothing that was kept aside: ${discardCommand(gvfx, environment, request.target, "beside")}`,
+          `to remove it and keep any previous data: ${discardCommand(gvfx, environment, request.target, "beside")}`,
       ];
     default:
       return [
-        `nothing that runs was touched; ${folder} on ${request.target} is removed by the next restore of this point`,
-        `to try again, or another point: ${gvfx} data backups`,
+        `live data is unchanged; ${folder} on ${request.target} is removed by the next restore of this point`,
+        `to retry, or to choose another point: ${gvfx} data backups`,
       ];
   }
 }

@@ -29,8 +29,8 @@ const ROOM_FACTOR = 1.1;
 
 /** What no restore can see. */
 export const ELSEWHERE =
-  "a worker or an API that runs outside of Nomad (the legacy host's) and uses this Convex is not stopped by this: " +
-  "stop it there yourself, before and until the orders are reconciled";
+  "a restore does not stop a legacy worker or API that uses this Convex: " +
+  "stop it yourself first, and keep it stopped until the orders are reconciled";
 
 export type Planned = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
 
@@ -127,18 +127,18 @@ function unreachable(
 ): RestoreProblem {
   if (why === undefined)
     return {
-      what: `"${target}" is no app node of the environment`,
+      what: `"${target}" is not an app node of the environment`,
       fix: `use one of ${nodes.map(({ name }) => name).join(", ")}`,
     };
   const other = nodes.find((node) => !isUnreachable(node))?.name;
   return {
-    what: `${target}, where the data is to be restored, does not answer: ${why}`,
+    what: `the target node ${target} is unreachable: ${why}`,
     fix:
       other === undefined
-        ? `no app node answers; see why: ${gvfx} doctor`
+        ? `no app node is reachable; to diagnose: ${gvfx} doctor`
         : mode === "in-place"
-          ? `when it is gone for good, move the data plane to ${other}: docs/runbooks/data-node-lost.md`
-          : `bring it back, or restore to ${other}: --to ${other}`,
+          ? `if it is permanently lost, move the data plane to ${other}: docs/runbooks/data-node-lost.md`
+          : `restart it, or restore to ${other}: --to ${other}`,
   };
 }
 
@@ -149,7 +149,7 @@ function programProblems({ name, missingPrograms }: NodeFacts): RestoreProblem[]
         {
           what: `${name} has no ${missingPrograms.join(", no ")}`,
           fix: missingPrograms.includes("docker")
-            ? "start the container engine there: systemctl start docker; everything that restores runs in the platform's own images"
+            ? "start the Docker daemon there: systemctl start docker; a restore runs in the platform's own images"
             : `install on ${name}: ${missingPrograms.join(" ")}`,
         },
       ];
@@ -160,8 +160,8 @@ function containerProblems({ name, restoreContainers }: NodeFacts): RestoreProbl
     ? []
     : [
         {
-          what: `another restore works on ${name} (container ${restoreContainers.join(", ")})`,
-          fix: `wait for it; when it was killed, remove what it left, on ${name}: docker rm --force ${restoreContainers.join(" ")}`,
+          what: `another restore is running on ${name} (container ${restoreContainers.join(", ")})`,
+          fix: `wait for it; if it was killed, remove its containers on ${name}: docker rm --force ${restoreContainers.join(" ")}`,
         },
       ];
 }
@@ -172,16 +172,16 @@ function sourceProblems({ nodes }: RestoreFacts, { from }: RestoreRequest): Rest
   if (source && isUnreachable(source))
     return [
       {
-        what: `${from.node}, whose disk has the backups, does not answer: ${source.silent}`,
-        fix: "bring it back, or restore from the second copy: --from s3",
+        what: `${from.node}, which has the backups, is unreachable: ${source.silent}`,
+        fix: "restart it, or restore from the off-site copy: --from s3",
       },
     ];
   return source?.hasRepository
     ? []
     : [
         {
-          what: `there is no repository of backups on ${from.node}`,
-          fix: "name the node that has one, --from NODE, or restore from the second copy: --from s3",
+          what: `there is no backup repository on ${from.node}`,
+          fix: "name the node that has one, --from NODE, or restore from the off-site copy: --from s3",
         },
       ];
 }
@@ -196,8 +196,8 @@ function roomProblems(
     ? []
     : [
         {
-          what: `${name} has ${mebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${mebibytes(needed)}: the data is kept beside what is there`,
-          fix: `make room on ${name}; what earlier restores left there is removed by: ${discardCommand(gvfx, environment, name)}`,
+          what: `${name} has ${mebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${mebibytes(needed)}: it is written alongside the existing data`,
+          fix: `free disk space on ${name}; to delete what earlier restores left: ${discardCommand(gvfx, environment, name)}`,
         },
       ];
 }
@@ -214,36 +214,36 @@ function inPlaceProblems(
   for (const { path, begun } of target.restored)
     if (begun && path !== folder)
       problems.push({
-        what: `${path} on ${name} is half in place: its swap broke off, and a second one would mix three states`,
-        fix: `go back to the data before it first: ${back}`,
+        what: `${path} on ${name} is partly in place: its swap was interrupted, and a second one would mix three states`,
+        fix: `revert it first: ${back}`,
       });
   if (target.undoing)
     problems.push({
-      what: `an undo on ${name} broke off: its volumes are of two states`,
-      fix: `end it first: ${back}`,
+      what: `an undo on ${name} was interrupted: its volumes are inconsistent`,
+      fix: `finish it first: ${back}`,
     });
   if (name !== dataNode)
     problems.push({
-      what: `the data plane's jobs run on ${dataNode}: data put in place on ${name} would be used by nobody`,
-      fix: `restore to ${dataNode}, or, when that is gone for good, set dataPlane.node = "${name}" first: docs/runbooks/data-node-lost.md`,
+      what: `the data plane's jobs run on ${dataNode}: data put in place on ${name} would not be used`,
+      fix: `restore to ${dataNode}, or, if that is permanently lost, set dataPlane.node = "${name}" first: docs/runbooks/data-node-lost.md`,
     });
   for (const { path, mountPoint } of target.volumes)
     if (mountPoint)
       problems.push({
-        what: `${path} is a file system of its own, which cannot be renamed, so nothing would be kept of what is in it`,
-        fix: `restore beside (--beside), stop the jobs, and move the data by hand: docs/runbooks/restore-in-place.md, "A volume is a mount point"`,
+        what: `${path} is a mount point and cannot be renamed, so its current data could not be kept`,
+        fix: `restore with --beside, stop the jobs, and move the data manually: docs/runbooks/restore-in-place.md, "A volume is a mount point"`,
       });
   if (jobs === undefined || "unknown" in jobs)
     problems.push({
-      what: `Nomad was not asked about the data plane's jobs, so nobody knows who uses the data: ${jobs?.unknown ?? "no answer"}`,
-      fix: `make it answer (${gvfx} doctor), or restore beside, which needs no Nomad: --beside`,
+      what: `Nomad could not be queried, so it is unknown which jobs use the data: ${jobs?.unknown ?? "no response"}`,
+      fix: `fix the connection (${gvfx} doctor), or restore without Nomad: --beside`,
     });
   for (const other of facts.nodes) {
     if (other.name === name || isUnreachable(other)) continue;
     const used = other.volumes.filter(({ usedBy }) => usedBy.length > 0);
     if (used.length > 0)
       problems.push({
-        what: `${other.name} still runs the data plane on its own volumes (${used.map(({ name: volume }) => volume).join(", ")}): two would take the same writers`,
+        what: `${other.name} still runs the data plane on its own volumes (${used.map(({ name: volume }) => volume).join(", ")}): two databases would accept writes`,
         fix: `stop it there first (deploy data-plane with dataPlane.node = "${name}", or power ${other.name} off)`,
       });
   }
@@ -260,8 +260,8 @@ function restoredProblems(
   return kept
     ? [
         {
-          what: `${folder} on ${target.name} holds this restore point already, restored and proven`,
-          fix: `put it in place (${inPlaceCommand(gvfx, environment, request)}), or remove it with all else that was restored beside (${discardCommand(gvfx, environment, target.name, "beside")}) and run this again`,
+          what: `${folder} on ${target.name} already holds this restore point, verified`,
+          fix: `put it in place (${inPlaceCommand(gvfx, environment, request)}), or remove it with every other result of --beside (${discardCommand(gvfx, environment, target.name, "beside")}) and run this again`,
         },
       ]
     : [];
@@ -281,7 +281,7 @@ function notes(
   const list: string[] = [];
   if (ready)
     list.push(
-      `${folder} holds this restore point, proven before: it is put in place as it is${contents(target.restored.find(({ path }) => path === folder)?.record)}`,
+      `${folder} holds this restore point, already verified, and is put in place unchanged${contents(target.restored.find(({ path }) => path === folder)?.record)}`,
     );
   if (mode === "beside")
     list.push(
@@ -293,31 +293,31 @@ function notes(
   if (replay && !ready && stopped.includes(JOBS.postgres) && replay.to.getTime() === replay.until.getTime())
     list.push(
       `the recovery point is fixed at ${replay.to.toISOString()}: the app keeps running while the restore is verified, ` +
-        `and what it writes meanwhile is only in the data that is kept aside`,
+        `and its writes in the meantime reach only the old data`,
     );
   if (filled.length > 0)
     list.push(
-      `what is in ${filled.join(" and ")} on ${target.name} now is kept aside, until: ` +
-        `${discardCommand(gvfx, environment, target.name)}; to go back to it: ${gvfx} data restore --undo --confirm ${environment}`,
+      `the current data of ${filled.join(" and ")} on ${target.name} is kept until: ` +
+        `${discardCommand(gvfx, environment, target.name)}; to revert to it: ${gvfx} data restore --undo --confirm ${environment}`,
     );
   list.push(
-    `${JOBS.worker} and ${JOBS.api} are stopped first and stay stopped, since kill switches are restored data: ` +
-      `one that was set after the restore point is off again; they start with: ${gvfx} data restore --start`,
+    `${JOBS.worker} and ${JOBS.api} are stopped first and stay stopped, because kill switches are restored too: ` +
+      `one set after the restore point is off again; to start them: ${gvfx} data restore --start`,
   );
   list.push(
-    "what was written after the restore point is not in it: orders since then are known to the exchange alone; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
+    "writes after the restore point are not restored: later orders exist only at the exchange; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
   );
   list.push(ELSEWHERE);
   if (!stopped.some((id) => !APP_JOBS.includes(id)) && Array.isArray(jobs))
     list.push(
-      `no job of the data plane is pinned to ${target.name} yet (${jobs
+      `no data-plane job is pinned to ${target.name} yet (${jobs
         .filter(({ id }) => !APP_JOBS.includes(id))
         .map(pinned)
         .join(", ")}); deploy it next: ${gvfx} deploy data-plane --alone`,
     );
   if (silent.length > 0)
     list.push(
-      `${silent.map(({ name }) => name).join(" and ")} could not be asked; when it comes back with its old data it must not start the data plane: power it off, or deploy data-plane before it returns`,
+      `${silent.map(({ name }) => name).join(" and ")} is unreachable; if it returns with its old data it must not start the data plane: power it off, or deploy data-plane before it returns`,
     );
   return list;
 }
@@ -332,7 +332,7 @@ function contents(record: RestoreRecord | undefined): string {
 }
 
 function pinned({ id, node, state }: JobFacts): string {
-  return `${id}: ${state === "absent" ? "not there" : node === undefined ? "pinned nowhere" : `pinned to ${node}`}`;
+  return `${id}: ${state === "absent" ? "absent" : node === undefined ? "not pinned" : `pinned to ${node}`}`;
 }
 
 function mebibytes(bytes: number): string {
