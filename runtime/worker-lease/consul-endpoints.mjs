@@ -19,7 +19,7 @@ const CLOSED_AFTER_MS = 60_000;
 export class Unanswered extends Error {
   /** @param {readonly Failure[]} failures one an endpoint that was asked */
   constructor(failures) {
-    super(failures.map(({ url, text }) => `${url}: ${text}`).join("; ") || "nobody was asked");
+    super(failures.map(({ url, text }) => `${url}: ${text}`).join("; ") || "no endpoint was queried");
     this.refused = failures.find(({ status }) => status === 403);
   }
 }
@@ -157,8 +157,8 @@ export class Endpoints {
     for (const other of silent) this.failed(other);
     if (endpoint === this.answering) return;
     const why = [...failures.map(({ url, text }) => `${url}: ${text}`), ...silent.map(({ url }) => `${url}: no answer yet`)].join("; ");
-    if (rank(endpoint) > rank(this.answering)) this.log("warning", "consul-endpoint", `Consul is asked at ${endpoint.url} now, since ${this.answering.url} fails; see to the Consul agent or server there`, { why });
-    else this.log("info", "consul-endpoint", `Consul answers at ${endpoint.url} again`);
+    if (rank(endpoint) > rank(this.answering)) this.log("warning", "consul-endpoint", `switched to Consul at ${endpoint.url} because ${this.answering.url} is failing; check the Consul agent or server there`, { why });
+    else this.log("info", "consul-endpoint", `Consul responds at ${endpoint.url} again`);
     this.answering = endpoint;
   }
 

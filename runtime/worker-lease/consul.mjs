@@ -64,7 +64,7 @@ export class Consul {
         const sentAt = this.now();
         const { status, text } = await this.ask("/v1/session/create", session);
         const id = parsed(text)?.ID;
-        if (status !== 200 || typeof id !== "string") throw unexpected("making a session", status, text);
+        if (status !== 200 || typeof id !== "string") throw unexpected("creating a session", status, text);
         return { type: "session-created", session: id, sentAt };
       }
 
@@ -75,7 +75,7 @@ export class Consul {
         ]);
         if (status === 200) return { type: "acquired", session: effect.session };
         if (status === 409) return { type: "acquire-refused", session: effect.session, why: `the lease was refused: ${complaints(text)}` };
-        throw unexpected("taking the lease", status, text);
+        throw unexpected("acquiring the lease", status, text);
       }
 
       case "renew":
@@ -85,13 +85,13 @@ export class Consul {
         const { status, text } = await this.ask("/v1/txn", [{ KV: { Verb: "unlock", Key: lease, Value: this.value, Session: effect.session } }]);
         // 409: it does not hold the lock, which is all that was asked for.
         if (status === 200 || status === 409) return { type: "released", session: effect.session };
-        throw unexpected("giving the lease back", status, text);
+        throw unexpected("releasing the lease", status, text);
       }
 
       default: {
         const { status, text } = await this.ask(`/v1/session/destroy/${effect.session}`);
         if (status === 200) return { type: "destroyed", session: effect.session };
-        throw unexpected("ending the session", status, text);
+        throw unexpected("destroying the session", status, text);
       }
     }
   }
@@ -108,7 +108,7 @@ export class Consul {
     if (status !== 200 && status !== 404) throw unexpected("renewing the session", status, text);
     const { owner, holder } = await this.read();
     if (holder !== session) return { type: "renew-lost", session };
-    if (status === 404) throw new Error(`the session is not known where it was renewed, and holds the lease all the same: ${text.trim()}`);
+    if (status === 404) throw new Error(`the session is unknown to the endpoint that was asked to renew it, but still holds the lease: ${text.trim()}`);
     return { type: "renewed", session, sentAt, owner };
   }
 
@@ -119,7 +119,7 @@ export class Consul {
     const found = keys.map((key) => parsed(text)?.Results?.find?.((/** @type {any} */ result) => result?.KV?.Key === key)?.KV);
     if (status !== 200) throw unexpected("reading owner and lease", status, text);
     // A key that is not there is answered as empty; one that may not be read is left out.
-    if (found.some((entry) => entry === undefined)) throw new Refused(`the answer leaves out ${keys.filter((_, i) => found[i] === undefined).join(" and ")}, which the token may not read`);
+    if (found.some((entry) => entry === undefined)) throw new Refused(`the response omits ${keys.filter((_, i) => found[i] === undefined).join(" and ")}, which the token may not read`);
     const [owner, lease] = found;
     return { owner: owner.Value === null ? null : Buffer.from(owner.Value, "base64").toString("utf8").trim(), ownerIndex: owner.ModifyIndex, holder: lease.Session ?? null };
   }
@@ -127,7 +127,7 @@ export class Consul {
   /** @param {string} path @param {unknown} [body] @returns {Promise<import("./http.mjs").Answer>} */
   async ask(path, body) {
     const token = this.token.read();
-    if (token === undefined) throw new Refused(`there is no token to ask with: ${this.token.problem}`);
+    if (token === undefined) throw new Refused(`no Consul token is available: ${this.token.problem}`);
     const answer = await this.endpoints.ask(path, { token, body: body === undefined ? undefined : JSON.stringify(body), timeoutMs: this.settings.timing.requestTimeoutMs });
     if (answer.status === 409 && DENIED.test(answer.text)) throw new Refused(complaints(answer.text));
     return answer;
@@ -139,17 +139,17 @@ export class Consul {
     const why = error instanceof Error ? error.message : String(error);
     const refused = error instanceof Refused || (error instanceof Unanswered && error.refused !== undefined);
     if (refused) {
-      const stale = this.token.problem === undefined ? "" : ` ${this.token.problem}, the token before is used.`;
+      const stale = this.token.problem === undefined ? "" : ` ${this.token.problem}, so the previous token is used.`;
       this.trouble.met("consul", "error", "consul-refuses", `Consul refuses the token of ${tokenFile}.${stale} ` +
         `It needs key read on ${keys.owner}, key write on ${keys.lease} and session write on node ${node}. ` +
         `Put a valid token into that file, which is read for each request; a Nomad task gets one when its allocation is restarted`, { why });
       return "Consul refuses the token";
     }
     const help = why.includes("Missing node registration")
-      ? `Consul knows no node ${node}, on which the session is made: set node (or WORKER_LEASE_NODE) to the name of this node's Consul agent`
-      : "Look at the Consul agent of this node, then at the servers and whether they have a leader";
-    this.trouble.met("consul", "warning", "consul-fails", `Consul gives no usable answer; it is asked again all the time. ${help}`, { why });
-    return "Consul gives no usable answer";
+      ? `Consul knows no node ${node}, on which to create the session: set node (or WORKER_LEASE_NODE) to the name of this node's Consul agent`
+      : "Check this node's Consul agent, then the servers and whether they have a leader";
+    this.trouble.met("consul", "warning", "consul-fails", `Consul gives no usable response; retrying. ${help}`, { why });
+    return "Consul gives no usable response";
   }
 }
 

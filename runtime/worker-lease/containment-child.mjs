@@ -56,7 +56,7 @@ export function launch(command, env, input, { channel = false } = {}) {
   const child = spawn(command[0], command.slice(1), { env, stdio: [input, "inherit", "inherit", ...(channel ? [/** @type {const} */ ("pipe")] : [])], detached: true });
   // The event comes later than the missing PID. Without a listener it would end this program.
   child.on("error", () => {});
-  if (child.pid === undefined) throw new Error(`${command[0]} cannot be started: the system made no process. Look at its limits on processes, open files and memory.`);
+  if (child.pid === undefined) throw new Error(`${command[0]} cannot be started: no process could be created. Check the system's limits on processes, open files and memory.`);
   const exited = new Promise((done) => child.once("exit", (code, signal) => done({ code: exitCode(code, signal) })));
   return { child, pid: child.pid, exited, ...(channel ? { channel: /** @type {import("node:stream").Duplex} */ (child.stdio[3]) } : {}) };
 }

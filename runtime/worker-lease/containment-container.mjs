@@ -28,10 +28,10 @@ function unsuitable() {
   if (pidNamespace("self") === HOST_NAMESPACE) return `this is the host's PID namespace, not a container's. ${FIX}`;
   const init = processOf(1);
   if (process.pid !== 1 && (process.ppid !== 1 || !init || !INITS.includes(init.name))) {
-    return `PID 1 is ${init?.name ?? "hidden"} and our parent is PID ${process.ppid}: were we killed, the worker might live on. ${FIX}`;
+    return `PID 1 is ${init?.name ?? "hidden"} and our parent is PID ${process.ppid}: the worker could outlive this program. ${FIX}`;
   }
   const strangers = others();
-  return strangers.length === 0 ? undefined : `other processes are here before anything was started: ${named(strangers)}. ${FIX}`;
+  return strangers.length === 0 ? undefined : `other processes are already running in this container: ${named(strangers)}. ${FIX}`;
 }
 
 /** @param {import("./log.mjs").Log} log @returns {import("./containment.mjs").Containment} */
@@ -45,7 +45,7 @@ export function containerContainment(log) {
 
   /** Ends us, and with us the init and every process: the kernel needs no permission. */
   const end = (/** @type {string} */ who) => {
-    log("error", "kill-refused", `${who} belongs to another user and cannot be killed: ending ourselves, so the kernel ends the container`);
+    log("error", "kill-refused", `${who} belongs to another user and cannot be killed: exiting, so that the kernel terminates the container`);
     process.kill(process.pid, "SIGKILL");
     // Not even SIGKILL reaches a PID 1 from within.
     process.exit(137);
@@ -79,7 +79,7 @@ export function containerContainment(log) {
         if (untouchable) end(named([untouchable]));
         if (!said && performance.now() - began > SAY_AFTER_MS) {
           said = true;
-          log("warning", "kill-slow", `killed and not dead after ${SAY_AFTER_MS} ms: ${named(left)}`);
+          log("warning", "kill-slow", `killed but still alive after ${SAY_AFTER_MS} ms: ${named(left)}`);
         }
       }
     },

@@ -63,10 +63,10 @@ export function groupContainment(log) {
   return {
     problem() {
       const { status, stdout } = spawnSync(ps, PS_ARGUMENTS, { ...PS_OPTIONS, env: { ...process.env, [MARK]: "probe" } });
-      return status === 0 && stdout.includes(`${MARK}=probe`) ? undefined : `ps ${PS_ARGUMENTS.join(" ")} does not show processes with their environments, so nothing could be seen to be dead. Fix: make it work for this user`;
+      return status === 0 && stdout.includes(`${MARK}=probe`) ? undefined : `ps ${PS_ARGUMENTS.join(" ")} does not show processes with their environments, so the worker's termination could not be verified. Fix: make it work for this user`;
     },
     start(command, env, options) {
-      if (run) throw new Error("what was started before is not dead yet: nothing is started beside it");
+      if (run) throw new Error("the previous worker's processes are still alive, so no new worker is started");
       const id = randomUUID();
       run = { ...launch(["/bin/sh", "-c", WATCHDOG, "worker-lease", ...resolved(command, env)], { ...env, [MARK]: id }, "pipe", options), mark: `${MARK}=${id}` };
       run.child.stdin?.on("error", () => {});
@@ -82,7 +82,7 @@ export function groupContainment(log) {
       for (let said = false, left; (left = await killMembers(dying)) !== undefined; await sleep(LOOK_EVERY_MS)) {
         if (said || performance.now() - began <= SAY_AFTER_MS) continue;
         said = true;
-        log("warning", "kill-slow", `killed and not dead after ${SAY_AFTER_MS} ms: ${left}`);
+        log("warning", "kill-slow", `killed but still alive after ${SAY_AFTER_MS} ms: ${left}`);
       }
       dying.child.stdin?.destroy();
       if (run === dying) run = undefined;

@@ -44,7 +44,7 @@ export function hostContainment(log) {
     start(command, env, options) {
       const { problem, unshare } = look();
       if (problem || !unshare) throw new Error(problem);
-      if (run && !run.dead) throw new Error("what was started before is not dead yet: nothing is started beside it");
+      if (run && !run.dead) throw new Error("the previous worker's processes are still alive, so no new worker is started");
       run = new Run([...unshare, SHELL, "-c", GATE, "worker-lease", ...resolved(command, env)], env, log, options);
       return run;
     },
@@ -102,10 +102,10 @@ class Run {
   /** Opens the gate once both death signals are set: unshare and the shell were executed after that. */
   async #open() {
     const first = await this.#seen((p) => p.parent === this.outer.pid && p.name === "sh" && innermostPid(p.pid) === 1, OPEN_WITHIN_MS);
-    if (!first && !this.over && !this.#killed) throw new Error(`its PID namespace was not there within ${OPEN_WITHIN_MS} ms, or /proc hides it (mounted with hidepid?)`);
+    if (!first && !this.over && !this.#killed) throw new Error(`its PID namespace did not appear within ${OPEN_WITHIN_MS} ms, or /proc hides it (mounted with hidepid?)`);
     if (!first) return;
     const namespace = pidNamespace(first.pid);
-    if (!namespace || namespace === pidNamespace("self")) throw new Error(`PID ${first.pid} is in no PID namespace of its own (${namespace ?? "its namespace cannot be read"})`);
+    if (!namespace || namespace === pidNamespace("self")) throw new Error(`PID ${first.pid} is not in its own PID namespace (${namespace ?? "its namespace cannot be read"})`);
     this.#first = first;
     this.#namespace = namespace;
     this.outer.child.stdin?.end(`${OPEN}\n`);
@@ -148,7 +148,7 @@ class Run {
       if (this.#first) send(this.#first, "SIGKILL");
       if (!said && performance.now() - began > SAY_AFTER_MS) {
         said = true;
-        this.log("warning", "kill-slow", `killed and not dead after ${SAY_AFTER_MS} ms: ${named(left) || `${this.outer.pid} unshare`}`);
+        this.log("warning", "kill-slow", `killed but still alive after ${SAY_AFTER_MS} ms: ${named(left) || `${this.outer.pid} unshare`}`);
       }
     }
   }

@@ -51,8 +51,8 @@ export function unshareCommand({ root = process.geteuid?.() === 0, tool = findTo
   const forbidding = SETTINGS.filter(({ name, forbids }) => read(name) === forbids);
   const fixes = [
     ...forbidding.map(({ name, forbids, allow, of }) => `allow it (${name} is ${forbids}; ${of}): echo '${name} = ${allow}' | sudo tee /etc/sysctl.d/60-worker-lease.conf && sudo sysctl --system`),
-    ...(forbidding.length === 0 ? [`use ${TOOLS}`, "in a container, let it: --security-opt seccomp=unconfined"] : []),
+    ...(forbidding.length === 0 ? [`use ${TOOLS}`, "in a container, add: --security-opt seccomp=unconfined"] : []),
     ...(root ? [] : ["or run this program as root, and the command as its user: ... -- setpriv --reuid USER --regid GROUP --init-groups COMMAND"]),
   ];
-  return { problem: `no PID namespace can be made for the worker (${said}). Nothing is started, since what it starts could outlive this program. Fix one:\n${fixes.map((fix) => `  - ${fix}`).join("\n")}` };
+  return { problem: `no PID namespace can be created for the worker (${said}). Nothing is started, since what it starts could outlive this program. Fix one:\n${fixes.map((fix) => `  - ${fix}`).join("\n")}` };
 }

@@ -71,7 +71,7 @@ export function procProblem() {
   try {
     self = readlinkSync("/proc/self");
   } catch {
-    return "there is no /proc, by which to see that everything is dead. Mount it: mount -t proc proc /proc";
+    return "there is no /proc, so the worker's termination could not be verified. Mount it: mount -t proc proc /proc";
   }
   return self === String(process.pid) ? undefined : `/proc shows the processes of another PID namespace (${self} where we are ${process.pid}). Mount ours: mount -t proc proc /proc`;
 }

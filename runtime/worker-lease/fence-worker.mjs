@@ -55,17 +55,17 @@ export async function watchDeadlines(fd) {
   const { poll, fcntl } = dlopen(LIBRARY, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" }, fcntl: { args: ["i32", "i32", "i32"], returns: "i32" } }).symbols;
   const { timer_create, timer_settime } = withTimers(dlopen, timers);
 
-  if (fcntl(fd, F_SETFD, FD_CLOEXEC) !== 0) throw new Error(`descriptor ${fd} cannot be kept from what the worker starts (fcntl)`);
+  if (fcntl(fd, F_SETFD, FD_CLOEXEC) !== 0) throw new Error(`descriptor ${fd} cannot be set to close on exec (fcntl)`);
   const event = new DataView(new ArrayBuffer(SIGEVENT_SIZE));
   event.setInt32(SIGEV_SIGNO, SIGKILL, true);
   const timer = new BigUint64Array(1);
-  if (timer_create(CLOCK_BOOTTIME, ptr(event), ptr(timer)) !== 0) throw new Error("the kernel makes no timer (timer_create): look at the limit on pending signals, ulimit -i");
+  if (timer_create(CLOCK_BOOTTIME, ptr(event), ptr(timer)) !== 0) throw new Error("the kernel cannot create a timer (timer_create): check the limit on pending signals, ulimit -i");
   /** struct itimerspec: no interval, then seconds and nanoseconds. */
   const when = new BigInt64Array(4);
   const set = (/** @type {number} */ ms) => {
     when[2] = BigInt(Math.floor(ms / 1000));
     when[3] = BigInt(ms % 1000) * 1_000_000n;
-    if (timer_settime(timer[0], TIMER_ABSTIME, ptr(when), null) !== 0) throw new Error(`the kernel does not set a timer to ${ms} ms since boot (timer_settime)`);
+    if (timer_settime(timer[0], TIMER_ABSTIME, ptr(when), null) !== 0) throw new Error(`the kernel cannot set a timer to ${ms} ms since boot (timer_settime)`);
   };
 
   /** struct pollfd */

@@ -52,7 +52,7 @@ export class Fence {
     } catch {
       // Below.
     }
-    return "/proc/uptime cannot be read, so no deadline could be told to the kernel. Mount /proc. macOS has no such timer: there, set fence to \"none\" (docs/guides/legacy-lease.md)";
+    return "/proc/uptime cannot be read, so no deadline could be set in the kernel. Mount /proc. macOS has no such timer: there, set fence to \"none\" (docs/guides/legacy-lease.md)";
   }
 
   /** The worker's environment, with which Bun loads the fence before it. @param {Readonly<Record<string, string>>} environment @returns {Record<string, string>} */
@@ -82,7 +82,7 @@ export class Fence {
       if (!mine() || !String(said).startsWith(ARMED) || this.state === "armed") return;
       clearTimeout(this.timer);
       this.state = "armed";
-      this.log("info", "fence-armed", "the kernel ends the worker at its deadline, if this program does not");
+      this.log("info", "fence-armed", "the kernel kills the worker at its deadline, if this program does not");
     });
     void started.exited.then(over);
     this.timer = setTimeout(() => mine() && unarmed(`its fence was not armed within ${ARMED_WITHIN_MS / 1000} s: the worker's runtime did not load it. Bun 1.2.21 and later do; run the worker on it, or set fence to "none" and take the risk`), ARMED_WITHIN_MS);

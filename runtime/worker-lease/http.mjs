@@ -33,12 +33,12 @@ export function call(url, { method = "GET", headers = {}, body, ca, agent = fals
       let size = 0;
       res.on("data", (/** @type {Buffer} */ chunk) => {
         size += chunk.length;
-        if (size > MAX_BODY_BYTES) end(new Error(`the answer exceeds ${MAX_BODY_BYTES} bytes`));
+        if (size > MAX_BODY_BYTES) end(new Error(`the response exceeds ${MAX_BODY_BYTES} bytes`));
         else chunks.push(chunk);
       });
       res.on("end", () => finish(() => resolve({ status: res.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") })));
       res.on("error", (error) => end(error));
-      res.on("aborted", () => end(new Error("the connection broke within the answer")));
+      res.on("aborted", () => end(new Error("the connection closed during the response")));
     });
     end = (error) => {
       finish(() => reject(error));

@@ -125,7 +125,7 @@ export class Loop {
       case "kill": return void this.kill().then(() => this.dispatch({ type: "dead" }), (error) => this.fail(error));
       case "exit":
         clearTimeout(this.timer);
-        this.log("info", "exit", `the lease ends with code ${effect.code}`, { code: effect.code });
+        this.log("info", "exit", `the lease program exits with code ${effect.code}`, { code: effect.code });
         return this.exit(effect.code);
       default: return void this.consul.perform(effect).then((outcome) => this.dispatch(outcome)).catch((error) => this.fail(error));
     }
@@ -141,7 +141,7 @@ export class Loop {
       this.fence?.guard(child, this.deadline, (why) => this.cannotStart(why));
       void child.exited.then(({ code }) => {
         this.childEnded = true;
-        this.log("info", "child-ended", `the worker ended with code ${code}`, { code });
+        this.log("info", "child-ended", `the worker exited with code ${code}`, { code });
         this.dispatch({ type: "child-exited", code });
       });
     } catch (error) {
@@ -152,7 +152,7 @@ export class Loop {
   /** @param {string} why */
   cannotStart(why) {
     this.startFailed = true;
-    this.log("error", "start-failed", `the worker cannot be started: ${why}. Correct the command or the machine; the lease is given back and this program ends`);
+    this.log("error", "start-failed", `the worker cannot be started: ${why}. Correct the command or the machine; the lease is released and this program exits`);
     this.dispatch({ type: "start-failed" });
   }
 
@@ -173,7 +173,7 @@ export class Loop {
     // Waits for this worker's end, which must never be taken for the next one's.
     await Promise.race([this.child?.exited, sleep(EXIT_KNOWN_MS)]);
     this.child = undefined;
-    this.log("info", "all-dead", "nothing that was started is alive", { tookMs: Math.round(this.now() - began) });
+    this.log("info", "all-dead", "no worker process is left", { tookMs: Math.round(this.now() - began) });
   }
 
   /** A signal to the worker that means nothing to the lease. @param {NodeJS.Signals} name */
@@ -188,12 +188,12 @@ export class Loop {
     this.broken = true;
     clearTimeout(this.timer);
     const stack = error instanceof Error ? error.stack : undefined;
-    this.log("error", "internal-error", `an error of the lease program itself: ${describe(error)}. Everything that was started is killed; the lease is free once its session and the lock-delay are over. Report it with this line`, { stack });
+    this.log("error", "internal-error", `internal error in the lease program: ${describe(error)}. Everything that was started is killed; the lease is free once its session and the lock-delay expire. Report it with this line`, { stack });
     try {
       // Our end ends them too: the container's init goes with us, and on a host each start dies with its parent.
       await Promise.race([this.containment.killAll(), sleep(LAST_KILL_MS)]);
     } catch (failure) {
-      this.log("error", "kill-failed", `killing failed: ${describe(failure)}; this program ends, which ends the rest`);
+      this.log("error", "kill-failed", `killing failed: ${describe(failure)}; this program exits, which terminates the remaining processes`);
     }
     this.exit(INTERNAL_ERROR);
   }
@@ -204,7 +204,7 @@ export class Loop {
     if (this.broken) return { ok: false, detail: "an internal error; see the log" };
     if (this.startFailed) return { ok: false, detail: "the worker cannot be started; see the log" };
     if (silentMs > STALLED_MS) return { ok: false, detail: `the loop has not ticked for ${Math.round(silentMs)} ms` };
-    if (this.state.phase === "killing" && this.now() - this.state.since > STALLED_MS) return { ok: false, detail: "what was started is killed and not dead yet" };
+    if (this.state.phase === "killing" && this.now() - this.state.since > STALLED_MS) return { ok: false, detail: "the worker's processes were killed but are still alive" };
     return { ok: true, detail: this.state.phase };
   }
 }

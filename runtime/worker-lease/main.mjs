@@ -95,7 +95,7 @@ async function main(program) {
     const server = await serve(settings, loop, trouble);
     port = /** @type {import("node:net").AddressInfo} */ (server.address()).port;
   } catch (error) {
-    log("error", "cannot-listen", `/healthz, /state and /metrics cannot be served on port ${settings.port}: ${describe(error)}. Choose another port, or end what uses it`);
+    log("error", "cannot-listen", `/healthz, /state and /metrics cannot be served on port ${settings.port}: ${describe(error)}. Choose another port, or stop the process that uses it`);
     return exit(UNAVAILABLE);
   }
   log("info", "started", `worker lease ${VERSION} for owner ${settings.owner} on node ${settings.node}; /healthz, /state and /metrics on port ${port}`, { port, pid: process.pid, runtime: process.versions.bun ? `bun ${process.versions.bun}` : `node ${process.versions.node}`, timing: settings.timing });

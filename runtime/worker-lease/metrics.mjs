@@ -34,19 +34,19 @@ export function ownMetrics({ phase, running, remainingMs, sinceRenewalMs, counts
     ...family("info", "gauge", "Always 1", [[`owner="${escaped(owner)}",node="${escaped(node)}",version="${escaped(version)}"`, 1]]),
     ...family("phase", "gauge", "1 for the phase that the lease is in", PHASES.map((name) => [`phase="${name}"`, Number(name === phase)])),
     ...family("child_running", "gauge", "1 while anything that was started may be alive", [["", Number(running)]]),
-    ...family("fence_armed", "gauge", "1 while the kernel would end the worker at its deadline by itself", [["", Number(fenced)]]),
+    ...family("fence_armed", "gauge", "1 while the kernel would kill the worker at its deadline", [["", Number(fenced)]]),
     ...family(
       "public_address_expected",
       "gauge",
-      "1 while the exchange knows the API key by this node's public address; absent while that is not known",
+      "1 while this node's public address is on the API key's allowlist; absent while unknown",
       addressExpected === null ? [] : [["", Number(addressExpected)]],
     ),
     ...family("remaining_seconds", "gauge", "Until everything is killed unless a renewal succeeds; absent without a lease", seconds(remainingMs)),
     ...family("since_renewal_seconds", "gauge", "Since the last renewal that succeeded was sent; absent without a lease", seconds(sinceRenewalMs)),
     ...family("renewals_total", "counter", "Renewals by result", [["result=\"renewed\"", counts.renewed], ["result=\"failed\"", counts["renew-failed"]], ["result=\"lost\"", counts["renew-lost"]]]),
-    ...family("acquisitions_total", "counter", "Times that the lease was taken", [["", counts.acquired]]),
+    ...family("acquisitions_total", "counter", "Times that the lease was acquired", [["", counts.acquired]]),
     ...family("child_starts_total", "counter", "Times that the worker was started", [["", counts.start]]),
-    ...family("kills_total", "counter", "Times that a worker that had not ended was killed", [["", counts.kill]]),
+    ...family("kills_total", "counter", "Times that a running worker was killed", [["", counts.kill]]),
     ...family("child_metrics_up", "gauge", "1 when the worker's own metrics are below; absent while no worker runs or it has none", childAnswers === undefined ? [] : [["", Number(childAnswers)]]),
   ].join("\n")}\n`;
 }
@@ -64,7 +64,7 @@ export async function metrics(read, { childUrl, trouble }) {
     trouble.over("child-metrics");
     return `${ownMetrics(read(), true)}${text}`;
   } catch (error) {
-    trouble.met("child-metrics", "warning", "child-metrics-fail", "the worker's own metrics cannot be read, so /metrics holds the lease's alone; the worker may still be starting", { url: childUrl, why: describe(error) });
+    trouble.met("child-metrics", "warning", "child-metrics-fail", "the worker's own metrics cannot be read, so /metrics has only the lease's; the worker may still be starting", { url: childUrl, why: describe(error) });
     return ownMetrics(read(), false);
   }
 }

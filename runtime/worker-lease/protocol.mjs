@@ -133,7 +133,7 @@ export function step(settings, before, event) {
       if (event.holder !== null && event.holder === state.former) {
         // Nothing runs here. The next holder would wait for that session's end and for the lock-delay: half a minute without a worker.
         state.session = state.former;
-        release("the session before this one still held the lease");
+        release("the previous session still held the lease");
       } else if (event.owner !== settings.owner) state.reason = event.owner === null ? "the owner key is not set" : `the owner is ${event.owner}`;
       else if (event.holder !== null) state.reason = `the lease is held by session ${event.holder}`;
       else {
@@ -152,12 +152,12 @@ export function step(settings, before, event) {
       else release(state.reason);
       break;
     case "session-failed":
-      if (state.phase === "acquiring") standby(event.why ?? "no session could be made");
+      if (state.phase === "acquiring") standby(event.why ?? "no session could be created");
       break;
     case "acquired":
       if (state.phase !== "acquiring" || !mine) break;
       if (state.exitCode !== null) release(state.reason);
-      else if (at - state.renewedAt >= timing.terminateAfterMs) release("the lease came too late to be used");
+      else if (at - state.renewedAt >= timing.terminateAfterMs) release("the lease was granted too late to be used");
       else {
         Object.assign(state, { running: true, dueAt: at });
         go("active", null, { type: "start" });
@@ -165,7 +165,7 @@ export function step(settings, before, event) {
       break;
     // Both end the session: after a refusal a lock-delay may have to pass, and a lost answer may have granted the lock.
     case "acquire-refused":
-      if (state.phase === "acquiring" && mine) release(event.why ?? "the lease was refused: its owner has just changed, or its lock-delay lasts");
+      if (state.phase === "acquiring" && mine) release(event.why ?? "the lease was refused: its owner has just changed, or its lock-delay has not expired");
       break;
     case "acquire-failed":
       if (state.phase === "acquiring" && mine) release(event.why ?? "no answer to the request for the lease");
@@ -191,7 +191,7 @@ export function step(settings, before, event) {
       // The program goes on if the child was asked to end because of the owner or the deadline, or if the fence killed it.
       if (state.exitCode === null ? holding && !state.asked && !fenced(event.code) : state.exitCode !== CANNOT_START) state.exitCode = event.code;
       // What it started may have outlived it.
-      if (holding) kill(state.reason ?? `the worker ended with code ${event.code}`);
+      if (holding) kill(state.reason ?? `the worker exited with code ${event.code}`);
       break;
     case "dead":
       if (state.phase !== "killing") break;
@@ -229,7 +229,7 @@ export function step(settings, before, event) {
   const silent = at - state.renewedAt;
   if (state.phase === "active" || state.phase === "draining") {
     if (silent >= timing.killAfterMs) kill(`no renewal for ${Math.round(silent)} ms`);
-    else if (state.phase === "draining" && at - state.since >= timing.stopGraceMs) kill(`${state.reason}; the worker did not end within ${timing.stopGraceMs} ms`);
+    else if (state.phase === "draining" && at - state.since >= timing.stopGraceMs) kill(`${state.reason}; the worker did not exit within ${timing.stopGraceMs} ms`);
     else if (state.phase === "active" && silent >= timing.terminateAfterMs) drain(`no renewal for ${Math.round(silent)} ms`, "SIGTERM");
   }
   return { state, effects };

@@ -38,7 +38,7 @@ export class PublicAddress {
     this.dueAt = -Infinity;
     /** @type {Promise<void> | undefined} */
     this.asking = undefined;
-    this.why = "it was not asked for yet";
+    this.why = "it has not been queried yet";
     this.left = false;
   }
 
@@ -65,7 +65,7 @@ export class PublicAddress {
     const { expected } = this;
     if (expected !== before) {
       this.since = now;
-      if (expected) this.log("info", "public-address", `the public address is ${this.address}, by which the exchange knows the API key`, { address: this.address });
+      if (expected) this.log("info", "public-address", `the public address is ${this.address}, which is on the API key's allowlist`, { address: this.address });
       else this.log("warning", "public-address", this.objection, { address: this.address });
     }
     this.dueAt = now + (expected ? EVERY_MS : AGAIN_MS);
@@ -74,7 +74,7 @@ export class PublicAddress {
   /** What is wrong with the address, for people. */
   get objection() {
     if (this.address === null) return `the public address of this node is not known: ${this.why}`;
-    return `the public address of this node is ${this.address}, and the exchange knows the API key by ${this.addresses.join(" and ")}`;
+    return `the public address of this node is ${this.address}, but the API key's allowlist has ${this.addresses.join(" and ")}`;
   }
 
   /** Why a worker is not started now; undefined when it may be. @returns {Promise<string | undefined>} */
@@ -124,7 +124,7 @@ async function told(url) {
     throw new Error(`${url}: ${describe(error)}`);
   });
   const address = text.trim();
-  if (status !== 200 || !isIPv4(address)) throw new Error(`${url} answered ${status}, and no address`);
+  if (status !== 200 || !isIPv4(address)) throw new Error(`${url} answered ${status}, without an address`);
   return address;
 }
 

@@ -36,8 +36,8 @@ export function withStores(lease, { owner, environment, log }) {
   const waits = async () => (await Promise.all([postgres && postgresTrouble(postgres), convex && convexTrouble(convex)])).filter(Boolean).join("; ");
   /** Never rejects: runs that another worker left must not hold up this one. @param {string} whose */
   const end = (whose) => endRuns(convex, Date.now()).then(
-    (ended) => { if (ended > 0) log("info", "runs-ended", `${ended} ingestion runs of ${whose} are ended`, { ended }); },
-    (error) => log("warning", "runs-left", `ingestion runs of ${whose} could not be ended: ${describe(error)}. They may hold up ingestion for 30 minutes. End them: gvfx data close-runs --on nomad`),
+    (ended) => { if (ended > 0) log("info", "runs-ended", `${ended} ingestion runs of ${whose} were closed`, { ended }); },
+    (error) => log("warning", "runs-left", `ingestion runs of ${whose} could not be closed: ${describe(error)}. They may block ingestion for 30 minutes. Fix: gvfx data close-runs --on nomad`),
   );
   /** Whether runs may be our worker's. A lease that was refused is given back, too, while another holder's worker runs. */
   let had = false;
@@ -52,11 +52,11 @@ export function withStores(lease, { owner, environment, log }) {
       const outcome = await lease.perform(effect);
       if (outcome.type === "observed" && outcome.owner === owner && outcome.holder === null) {
         const why = await waits();
-        if (why) return { type: "observe-failed", why: `the worker is not started before its stores answer: ${why}` };
+        if (why) return { type: "observe-failed", why: `the worker is not started until its data stores respond: ${why}` };
       }
       if (outcome.type === "acquired" && convex) {
         had = true;
-        void end("the worker before");
+        void end("the previous worker");
       }
       return outcome;
     },

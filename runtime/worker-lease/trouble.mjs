@@ -29,6 +29,6 @@ export class Trouble {
     const before = this.lasting.get(what);
     if (before === undefined) return;
     this.lasting.delete(what);
-    this.log("info", `${what}-answers`, `${what} is well again`, { times: before.times, lastedMs: Math.round(this.now() - before.since) });
+    this.log("info", `${what}-answers`, `${what} has recovered`, { times: before.times, lastedMs: Math.round(this.now() - before.since) });
   }
 }

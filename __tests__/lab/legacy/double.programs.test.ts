@@ -233,7 +233,7 @@ describeWithEngine(
       await startHost(plain);
       const log = () => docker("exec", plain, "cat", "/home/trader/tv-goldviewfx/backend-jobs.log");
       await until(async () => (await log()).includes("cannot-contain"), "the lease's program has looked around");
-      expect(await log()).toMatch(/no PID namespace can be made for the worker.*seccomp=unconfined/);
+      expect(await log()).toMatch(/no PID namespace can be created for the worker.*seccomp=unconfined/);
       expect(await docker("exec", plain, "sh", "-c", "ps ax -o args= | grep -c '[j]obs/worker.ts' || true")).toBe("0");
     });
   },

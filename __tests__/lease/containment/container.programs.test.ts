@@ -111,7 +111,7 @@ describeOnLinux("containment of a container", "root", () => {
   test("refuses where PID 1 would outlive us", async () => {
     const w = wrapper({ runtime, under: [...NAMESPACE, "sh", "-c", '"$@"; exit $?', "sh"], command: ["true"] });
     expect((await w.hears("problem")).problem).toContain(
-      "PID 1 is sh and our parent is PID 1: were we killed, the worker might live on",
+      "PID 1 is sh and our parent is PID 1: the worker could outlive this program",
     );
   });
 
@@ -167,7 +167,7 @@ describeOnLinux("containment of a container", "root", () => {
       command: [careless(folder)],
     }).tell("start");
     await w.has(6);
-    expect((await w.tell("kill").hears("message")).message).toMatch(/^killed and not dead after 500 ms: /);
+    expect((await w.tell("kill").hears("message")).message).toMatch(/^killed but still alive after 500 ms: /);
     expect(w.said.some((said) => "dead" in said)).toBe(false);
   });
 
@@ -181,7 +181,9 @@ describeOnLinux("containment of a container", "root", () => {
       command: [setuid, "--reuid", "0", "--regid", "0", "--clear-groups", "sleep", "1000"],
     }).tell("start");
     await w.has(1);
-    expect((await w.tell("kill").hears("message")).message).toMatch(/belongs to another user .* ending ourselves/);
+    expect((await w.tell("kill").hears("message")).message).toMatch(
+      /belongs to another user .* exiting, so that the kernel/,
+    );
     expect(await w.ended).toBe(137);
     expect(w.alive()).toEqual([]);
   });

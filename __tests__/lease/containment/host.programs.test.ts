@@ -120,7 +120,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       test("starts again after everything is dead, and not before", async () => {
         const w = wrapper({ runtime, under, command: [stubborn(folder)] }).tell("start");
         await w.has(1 + OURS);
-        expect((await w.tell("start").hears("refused")).refused).toMatch(/not dead yet/);
+        expect((await w.tell("start").hears("refused")).refused).toMatch(/processes are still alive/);
         await w.tell("kill").hears("dead");
         w.tell("start");
         await w.has(1 + OURS);

@@ -139,7 +139,7 @@ describe("a PID namespace", () => {
     const { problem, unshare } = host("false", false, { [name]: is });
     expect(unshare).toBeUndefined();
     expect(problem).toContain(
-      "no PID namespace can be made for the worker (unshare: unshare failed: Operation not permitted). Nothing is started",
+      "no PID namespace can be created for the worker (unshare: unshare failed: Operation not permitted). Nothing is started",
     );
     expect(problem).toContain(`${name} is ${is}`);
     expect(problem).toContain(`echo '${name} = ${allow}' | sudo tee /etc/sysctl.d/`);

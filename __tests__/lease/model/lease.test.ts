@@ -127,7 +127,7 @@ const DEFECTS: readonly PlantedDefect[] = [
     found: "always",
     as: TWO,
     text: {
-      text: "if (holding) kill(state.reason ?? `the worker ended with code ${event.code}`)",
+      text: "if (holding) kill(state.reason ?? `the worker exited with code ${event.code}`)",
       by: "if (holding) release(null)",
     },
   },

@@ -216,7 +216,7 @@ describe("the request for the lease is", () => {
     expect(await asked.perform({ type: "acquire", session, ownerIndex: 11 })).toEqual({
       type: "acquire-failed",
       session,
-      why: "Consul gives no usable answer",
+      why: "Consul gives no usable response",
     });
   });
 });
@@ -234,7 +234,7 @@ test("a node that Consul does not know makes no session, and the log says what t
   const { asked, lines } = client({ node: "elsewhere" });
   expect(await asked.perform({ type: "create-session" })).toEqual({
     type: "session-failed",
-    why: "Consul gives no usable answer",
+    why: "Consul gives no usable response",
   });
   expect(lines[0].message).toContain("Consul knows no node elsewhere");
   expect(lines[0].fields.why).toContain("Missing node registration");
@@ -261,5 +261,5 @@ test("without any token nothing is sent, and the log says where one is missing",
   const { asked, lines } = client();
   expect(await asked.perform({ type: "observe" })).toEqual({ type: "observe-failed", why: "Consul refuses the token" });
   expect(agent.requests).toEqual([]);
-  expect(lines[0].fields.why).toBe(`there is no token to ask with: ${tokenFile} cannot be read (ENOENT)`);
+  expect(lines[0].fields.why).toBe(`no Consul token is available: ${tokenFile} cannot be read (ENOENT)`);
 });

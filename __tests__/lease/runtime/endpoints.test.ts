@@ -67,7 +67,7 @@ test("a silent agent costs 400 ms once, and not once a request", async () => {
     expect.objectContaining({
       level: "warning",
       event: "consul-endpoint",
-      message: expect.stringContaining(`asked at ${server.url} now, since ${agent.url} fails`),
+      message: expect.stringContaining(`switched to Consul at ${server.url} because ${agent.url} is failing`),
     }),
   ]);
 });
@@ -83,7 +83,7 @@ test("an agent that is well again is asked first again after ten seconds", async
   ahead = 10_001;
   await asked.ask(PATH, READ);
   expect(agent.requests).toHaveLength(2);
-  expect(lines.at(-1)).toMatchObject({ level: "info", message: `Consul answers at ${agent.url} again` });
+  expect(lines.at(-1)).toMatchObject({ level: "info", message: `Consul responds at ${agent.url} again` });
 });
 
 test("a slow agent's answer counts when it is there before the server's", async () => {

@@ -49,12 +49,12 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
 
     describe("the worker is not disturbed", () => {
       test.each<[string, () => void | Promise<void>, string]>([
-        ["the local agent is gone", () => agent.refuse(), "asked at"],
-        ["the local agent is silent", () => void (agent.fault = () => "silent"), "asked at"],
+        ["the local agent is gone", () => agent.refuse(), "switched to Consul at"],
+        ["the local agent is silent", () => void (agent.fault = () => "silent"), "switched to Consul at"],
         [
           "the local agent has lost the servers",
           () => void (agent.fault = () => ({ status: 500, body: "No known Consul servers" })),
-          "asked at",
+          "switched to Consul at",
         ],
         [
           "the connections that there are fall silent, and new ones do not",

@@ -72,7 +72,7 @@ test("a worker whose fence is not armed is killed, and the program ends with 126
   expect(done).toContain("kill");
   expect(exits).toEqual([126]);
   expect(lines.find(({ event }) => event === "start-failed")?.message).toBe(
-    "the worker cannot be started: its fence was not armed. Correct the command or the machine; the lease is given back and this program ends",
+    "the worker cannot be started: its fence was not armed. Correct the command or the machine; the lease is released and this program exits",
   );
   expect(loop.health().ok).toBe(false);
 });

@@ -22,12 +22,12 @@ test("in standby the log says what it waits for, each time that changes", async 
   await passes(3_000);
   answers.observe = () => ({ type: "observed", owner: "nomad", ownerIndex: 8, holder: "s0" });
   await passes(3_000);
-  answers.observe = () => ({ type: "observe-failed", why: "Consul gives no usable answer" });
+  answers.observe = () => ({ type: "observe-failed", why: "Consul gives no usable response" });
   await passes(3_000);
   expect(told()).toEqual([
     "standby: the owner is legacy",
     "standby: the lease is held by session s0",
-    "standby: Consul gives no usable answer",
+    "standby: Consul gives no usable response",
   ]);
 });
 
@@ -60,7 +60,7 @@ test("without an answer it asks the worker to end after 8 s and kills after 9 s,
   await runs();
   answers.renew = () => undefined;
   answers.release = ({ session }) => ({ type: "release-failed", session });
-  answers.observe = () => ({ type: "observe-failed", why: "Consul gives no usable answer" });
+  answers.observe = () => ({ type: "observe-failed", why: "Consul gives no usable response" });
   await passes(7_900);
   expect(done).toHaveLength(1);
   await passes(100);
@@ -70,7 +70,7 @@ test("without an answer it asks the worker to end after 8 s and kills after 9 s,
   await passes(100);
   expect(done.slice(1)).toEqual(["signal SIGTERM", "kill"]);
   await passes(1_100);
-  expect(loop.state).toMatchObject({ phase: "standby", session: null, reason: "Consul gives no usable answer" });
+  expect(loop.state).toMatchObject({ phase: "standby", session: null, reason: "Consul gives no usable response" });
   expect(loop.counts.kill).toBe(1);
   expect(exits).toEqual([]);
   expect(lines.filter(({ level }) => level === "warning").map(({ message }) => message)).toEqual([
@@ -168,5 +168,5 @@ test("healthy in standby and active, ill when the loop stands still or a kill ha
   containment.killAll = () => new Promise(() => undefined);
   loop.dispatch({ type: "renew-lost", session: "s1" });
   await passes(5_100);
-  expect(loop.health()).toEqual({ ok: false, detail: "what was started is killed and not dead yet" });
+  expect(loop.health()).toEqual({ ok: false, detail: "the worker's processes were killed but are still alive" });
 });

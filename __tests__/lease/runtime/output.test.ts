@@ -171,7 +171,7 @@ test("trouble that lasts is told when it begins, changes and ends, and every hal
     {
       level: "info",
       event: "consul-answers",
-      message: "consul is well again",
+      message: "consul has recovered",
       fields: { times: 66, lastedMs: 65_000 },
     },
   ]);

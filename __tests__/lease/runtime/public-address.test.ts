@@ -63,7 +63,7 @@ test("behind another one it is not, and a second later another node is tried", a
   const { tell, lines } = leased();
   expect(await tell(FREE)).toEqual({
     type: "observe-failed",
-    why: `the public address of this node is ${ANOTHER}, and the exchange knows the API key by ${OURS}`,
+    why: `the public address of this node is ${ANOTHER}, but the API key's allowlist has ${OURS}`,
   });
   expect(left).toEqual([]);
   // The next exit node has taken over.
@@ -94,7 +94,7 @@ test("who cannot learn the address waits a while, and trades then", async () => 
   says = "<html>maintenance</html>";
   const { tell, address } = leased();
   expect(await tell(FREE)).toMatchObject({
-    why: expect.stringMatching(/not known: .*:9: .*answered 200, and no address/),
+    why: expect.stringMatching(/not known: .*:9: .*answered 200, without an address/),
   });
   expect(await tell(FREE, 14_000)).toMatchObject({ type: "observe-failed" });
   expect(await tell(FREE, 2_000)).toEqual(FREE);

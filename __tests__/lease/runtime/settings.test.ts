@@ -72,7 +72,7 @@ test("everything that is wrong is told at once, each with what, why and how", ()
     expect.stringContaining("port is 99999"),
     expect.stringContaining('containment is "vm"'),
     expect.stringContaining('timing.ttlMs is "10s"'),
-    expect.stringContaining("extra is no setting"),
+    expect.stringContaining("extra is not a setting"),
   ]);
   for (const error of errors) expect(error.startsWith(`${file}: `)).toBe(true);
 });
