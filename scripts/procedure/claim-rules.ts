@@ -35,9 +35,9 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   cutover: { label: "a cutover", resume: "cutover run", revert: "cutover roll-back" },
   // The two rollbacks to legacy must not wait for a deploy that hangs.
   "roll-back": { label: "a cutover's roll-back", resume: "cutover roll-back", allows: ["deploy", "kit"] },
-  "give-nomad": { label: "a hand-over of the worker to Nomad" },
+  "give-nomad": { label: "a handover of the worker to Nomad" },
   // Before a data move can be undone, legacy must own the worker.
-  "give-legacy": { label: "a hand-over of the worker to legacy", allows: ["data-move", "deploy", "kit"] },
+  "give-legacy": { label: "a handover of the worker to legacy", allows: ["data-move", "deploy", "kit"] },
   import: { label: "an import into a running Convex" },
   // The two below fix what a gate of a cutover found.
   backfill: { label: "a backfill", allows: ["cutover", "deploy"] },

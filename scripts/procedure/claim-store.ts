@@ -60,7 +60,7 @@ export function parseClaims(value: string | undefined): readonly Claim[] {
   const claims = z.array(claimSchema).safeParse(parseJson(value)).data;
   if (!claims)
     throw new Error(
-      `Consul's key for what is under way holds what this version cannot read (${value.slice(0, 100)}); use the newest gvfx`,
+      `the claims key in Consul has a value that this version cannot read (${value.slice(0, 100)}); use the newest gvfx`,
     );
   return claims;
 }

@@ -111,7 +111,7 @@ export class Claims {
       const dead = new Set<string>();
       for (const claim of locked ? [] : all.filter((one) => one.id === id)) {
         const running = isRunning(claim);
-        if (running) throw new UserError(`${formatClaim(claim)} is at work. Nothing was done; wait for it`);
+        if (running) throw new UserError(`${formatClaim(claim)} is running. Nothing was done; wait for it`);
         if (running === undefined) undecided.push(claim);
       }
       for (const claim of found) {
@@ -142,7 +142,7 @@ export class Claims {
           return holdClaim(this.options, this.clock, own.run, CLAIM_RULES[kind].resume !== undefined, previous);
         continue;
       }
-      if (!notified) say?.(`${formatClaim(undecided[0])} was seen: looking whether it is still at work`);
+      if (!notified) say?.(`${formatClaim(undecided[0])} was found: checking whether it is still running`);
       notified = true;
       await this.clock.wait(POLL_INTERVAL.milliseconds);
     }
@@ -158,14 +158,14 @@ export class Claims {
     const { resume, revert } = CLAIM_RULES[claim.kind];
     if (resume === undefined)
       return new UserError(
-        `${formatClaim(claim)} is under way, and both at once could make two workers or lose data. Nothing was done; wait for it`,
+        `${formatClaim(claim)} is in progress, and running both could start two workers or lose data. Nothing was done; wait for it`,
       );
     const there = claim.kind === "data-move" ? " there" : "";
     return new UserError(
       [
-        `${formatClaim(claim)} has not ended, and both at once could make two workers or lose data. Nothing was done.`,
-        `  go on with it${there}: ${resumeCommand(claim, gvfx)}`,
-        ...(revert ? [`  or take it back${there}: ${gvfx} ${revert}`] : []),
+        `${formatClaim(claim)} is unfinished, and running both could start two workers or lose data. Nothing was done.`,
+        `  resume it${there}: ${resumeCommand(claim, gvfx)}`,
+        ...(revert ? [`  or revert it${there}: ${gvfx} ${revert}`] : []),
         ...(claim.kind === "data-move"
           ? [
               `  If that machine is lost: see what the legacy processes write to (CONVEX_URL in their env files), and only then: consul kv delete ${key}`,
@@ -187,7 +187,7 @@ export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly 
 export function listUnfinished(claims: readonly Claim[], gvfx: string, except: readonly string[] = []): string[] {
   return claims
     .filter(({ id, kind }) => CLAIM_RULES[kind].resume !== undefined && !except.includes(id))
-    .map((claim) => `${formatClaim(claim)} has not ended; go on with it: ${resumeCommand(claim, gvfx)}`);
+    .map((claim) => `${formatClaim(claim)} is unfinished; resume it: ${resumeCommand(claim, gvfx)}`);
 }
 
 function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {

@@ -33,7 +33,7 @@ export function createLogReporter(write: (line: string) => void): Reporter {
 }
 
 /** Shows each step as a progress bar. */
-export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "broke off"): Reporter {
+export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "aborted"): Reporter {
   return {
     start({ title, total }) {
       const bar = progress.step(title, total);

@@ -47,7 +47,7 @@ export function runProcedure<Result>(
     if (!trapInterrupt) return runSteps(procedure, scope, scope.signal, reporter);
     return withInterruptSignal(
       (trapped) => runSteps(procedure, scope, AbortSignal.any([scope.signal, trapped]), reporter),
-      () => trapInterrupt("interrupted: the step that is under way is brought to its end"),
+      () => trapInterrupt("interrupted: finishing the current step"),
     );
   };
   return withLocks(procedure, run, signal).finally(() => reporter?.close?.());

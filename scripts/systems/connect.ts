@@ -52,7 +52,7 @@ export function formatEndpoints(env: Environment, options: OpenOptions): string 
 export function requireLab(env: Environment): Lab {
   if (!env.lab)
     throw new Error(
-      `"${env.name}" is no lab: its machines exist, and nothing here may touch them; gvfx lab works with GVFX_ENV=lab, which is its default`,
+      `"${env.name}" is not a lab, and gvfx lab never touches real machines. Fix: use GVFX_ENV=lab, the default for gvfx lab`,
     );
   return env.lab;
 }

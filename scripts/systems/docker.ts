@@ -196,11 +196,11 @@ export class Engine {
   }
 
   private toSpawnError(error: Error & { readonly code?: string }): EngineError {
-    if (error.code === "ABORT_ERR") return new EngineError("interrupted", "interrupted while the engine worked");
+    if (error.code === "ABORT_ERR") return new EngineError("interrupted", "interrupted during a Docker command");
     if (error.code === "ENOENT")
       return new EngineError(
         "no-program",
-        `the program ${this.command[0]} is not on PATH, and the lab lives in its engine; install Docker Desktop, or Docker Engine with its command line`,
+        `the program ${this.command[0]} is not on PATH, and the lab runs in Docker; install Docker Desktop, or Docker Engine and its CLI`,
       );
     return new EngineError("failed", `${this.command[0]} could not be started: ${error.message}`);
   }
@@ -218,14 +218,14 @@ function classifyFailure(stderr: string): "permission" | "not-running" | undefin
 }
 
 function explain(reason: "permission" | "not-running", stderr: string, within: string | undefined): string {
-  const detail = `The engine's program said: ${stderr.trim().split("\n")[0]}`;
+  const detail = `Docker reported: ${stderr.trim().split("\n")[0]}`;
   if (within)
-    return `the engine inside ${within} does not answer, so the tasks on it cannot be seen; what it says: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
+    return `the Docker daemon inside ${within} is not responding, so its tasks cannot be listed; see its log: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
   const fix = {
     permission:
-      "This user may not use the engine's socket. On Linux: sudo usermod -aG docker $USER, then log in anew; rootless engines: set DOCKER_HOST=unix://$XDG_RUNTIME_DIR/docker.sock",
+      "This user may not use the Docker socket. On Linux: sudo usermod -aG docker $USER, then log in again; for rootless Docker: set DOCKER_HOST=unix://$XDG_RUNTIME_DIR/docker.sock",
     "not-running":
-      "Start Docker Desktop, or on Linux: sudo systemctl start docker. If it runs, see where this shell looks for it: docker context ls, and the variable DOCKER_HOST",
+      "Start Docker Desktop, or on Linux: sudo systemctl start docker. If it is running, check which daemon this shell uses: docker context ls, and the variable DOCKER_HOST",
   }[reason];
-  return `no container engine answers, and every machine of the lab is a container of it, so nothing can be seen or done. ${fix}.\n${detail}`;
+  return `the Docker daemon is not responding, and every lab machine is a Docker container. ${fix}.\n${detail}`;
 }

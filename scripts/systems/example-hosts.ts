@@ -22,7 +22,7 @@ export function refuseExampleHost(address: string): void {
         "worked-example",
         { file: blocked.file, paths: [path] },
         `${host} is an address of the worked example, so it was not contacted: it may be someone else's machine.\n` +
-          `Fix: set ${path} and the values beside it in ${blocked.file}; npm start lists what is left`,
+          `Fix: set ${path} and the related values in ${blocked.file}; npm start lists what is left`,
       );
   }
 }

@@ -103,7 +103,7 @@ function read(response: HttpResponse, what: string): unknown {
   const message = isRecord(said) && typeof said.message === "string" ? ` (${said.message})` : "";
   if (isPermissionDenied(response))
     throw new Error(
-      `GitHub answered ${response.status}${message} to ${what}: the token may not; the job needs "permissions: ` +
+      `GitHub answered ${response.status}${message} to ${what}: permission denied; the job needs "permissions: ` +
         `pull-requests: write", and a fork's pull request is given no such token`,
     );
   throw new UnexpectedResponse(response.status, `GitHub: ${what}${message}`);

@@ -130,7 +130,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     const responseTimer = setTimeout(
       () =>
         send.destroy(
-          new Unreachable("timeout", `${host} did not finish its answer within ${responseTimeout}`, connected),
+          new Unreachable("timeout", `${host} did not finish its response within ${responseTimeout}`, connected),
         ),
       responseTimeout.milliseconds,
     );
@@ -260,7 +260,7 @@ export function json(response: HttpResponse, what: string): unknown {
   try {
     return JSON.parse(response.text);
   } catch {
-    throw new UnexpectedResponse(response.status, `${what} (no JSON)`);
+    throw new UnexpectedResponse(response.status, `${what} (not JSON)`);
   }
 }
 

@@ -13,11 +13,11 @@ export const LEGACY = "legacy";
 export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
   const machine = name === LEGACY ? legacy.host : nodes.find((node) => node.name === name);
   if (!machine)
-    throw new Error(`"${name}" is no app node of "${of}"; there are: ${nodes.map((node) => node.name).join(", ")}`);
+    throw new Error(`"${name}" is not an app node of "${of}"; there are: ${nodes.map((node) => node.name).join(", ")}`);
   const { user, host = machine.tailnetAddress, port, hostKey } = machine.ssh;
   if (!hostKey)
     throw new Error(
-      `${name} has no host key, so nothing can tell it from another machine: the lab that makes it is not up; start it with: npm run lab`,
+      `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
     );
   return { name, user, host, port, hostKey, ...(identityFile === undefined ? {} : { identityFile }) };
 }

@@ -35,7 +35,7 @@ export class RunFailed extends Error {
     readonly transcript: string,
     log?: string,
   ) {
-    super(`${command} failed (${status}):\n${lastLines(transcript, 25)}${log ? `\nEverything it said: ${log}` : ""}`);
+    super(`${command} failed (${status}):\n${lastLines(transcript, 25)}${log ? `\nFull output: ${log}` : ""}`);
     this.name = "RunFailed";
   }
 }

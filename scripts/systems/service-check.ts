@@ -26,7 +26,7 @@ export async function checkService(service: Service, check: () => Promise<Outcom
     return await check();
   } catch (error) {
     if (after !== undefined && error instanceof Unreachable && error.reason !== "interrupted")
-      return inconclusive(`not looked at: ${service.name} does not answer`, `Mend ${after} first`);
+      return inconclusive(`not checked: ${service.name} is not responding`, `Resolve ${after} first`);
     return explainError(service, error);
   }
 }
@@ -36,26 +36,26 @@ function explainError(service: Service, error: unknown): Outcome {
   const hostname = new URL(address).hostname;
   const correct = service.public ? "" : `Correct ${address} in the environment file, or `;
   if (error instanceof UnexpectedResponse)
-    return inconclusive(error.message, `Look at it: ${checkCommand}; the server at ${address} may not be ${name}`);
+    return inconclusive(error.message, `Check it: ${checkCommand}; the server at ${address} may not be ${name}`);
   if (error instanceof ZodError)
     return inconclusive(
-      `${name} answered in a form that is not known`,
-      `Look at it: ${checkCommand}; the server at ${address} may not be ${name}, or has a version that this command does not know`,
+      `${name} responded in an unrecognized format`,
+      `Check it: ${checkCommand}; the server at ${address} may not be ${name}, or has a version that this command does not know`,
     );
   if (!(error instanceof Unreachable)) throw error;
   switch (error.reason) {
     case "interrupted":
-      return inconclusive("no answer before the end of this run", "Run gvfx doctor again");
+      return inconclusive("no response before this run ended", "Run gvfx doctor again");
     case "untrusted":
       return explainUntrusted(service, error);
     case "not-tls":
       return fail(
-        `${error.message}: no TLS is spoken there`,
+        `${error.message}: the server does not use TLS`,
         `Correct the scheme of ${address} in the environment file, or turn on TLS in ${name}`,
       );
     case "client-certificate":
       return inconclusive(
-        `${name} demands a certificate of its clients`,
+        `${name} requires client certificates`,
         `In ${name}'s configuration accept HTTP clients without one (tokens protect it): Terraform and the cluster have none either`,
       );
     case "name":
@@ -68,7 +68,7 @@ function explainError(service: Service, error: unknown): Outcome {
         ? explainNoEgress(service, error)
         : fail(
             error.message,
-            `Join this machine to the tailnet (tailscale status), see that its policy lets you reach ${address}, then: ${checkCommand}`,
+            `Join this machine to the tailnet (tailscale status), check that its policy lets you reach ${address}, then: ${checkCommand}`,
           );
     default:
       return service.public
@@ -79,18 +79,18 @@ function explainError(service: Service, error: unknown): Outcome {
 
 /** Without internet access, this machine cannot tell whether the service works. */
 function explainNoEgress({ checkCommand }: Service, error: Unreachable): Outcome {
-  return inconclusive(error.message, `Give this machine a way to the internet, then: ${checkCommand}`);
+  return inconclusive(error.message, `Give this machine internet access, then: ${checkCommand}`);
 }
 
 function explainUntrusted({ name, address, caVariable, caGiven }: Service, error: Unreachable): Outcome {
   if (caVariable && !caGiven)
     return inconclusive(
-      `${error.message}: this machine does not know the authority`,
-      `export ${caVariable}=<PEM file of the authority that signed ${name}'s certificate>`,
+      `${error.message}: this machine does not trust the CA`,
+      `export ${caVariable}=<PEM file of the CA that signed ${name}'s certificate>`,
     );
   const caFix = caVariable
-    ? `the file in ${caVariable} must hold the authority that signed it`
-    : "see that no proxy is in between";
+    ? `the file in ${caVariable} must contain the CA that signed it`
+    : "check that no proxy intercepts the connection";
   return fail(
     `${error.message}: Terraform and the nodes would refuse it too`,
     `Give ${name} a certificate that is valid for ${new URL(address).hostname}; ${caFix}`,

@@ -37,7 +37,7 @@ export async function streamBetween(
   { from, script, to, command }: StreamEnds,
   { variables, signal, onBytes, program = "ssh" }: StreamOptions = {},
 ): Promise<number> {
-  if (signal?.aborted) throw new SshFailure("interrupted", `${from.name} was not asked: interrupted`);
+  if (signal?.aborted) throw new SshFailure("interrupted", `${from.name} was not contacted: interrupted`);
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
   const started: ChildProcess[] = [];
   let lastWords: NodeJS.Timeout | undefined;
@@ -82,7 +82,7 @@ export async function streamBetween(
       receiveError;
     if (failed) throw failed;
     if (pipeError)
-      throw new SshFailure("other", `the stream from ${from.name} to ${to.name} broke off: ${pipeError.message}`);
+      throw new SshFailure("other", `the stream from ${from.name} to ${to.name} failed: ${pipeError.message}`);
     return total;
   } finally {
     clearTimeout(lastWords);
@@ -105,7 +105,7 @@ async function waitForExit(target: SshTarget, child: ChildProcess): Promise<SshF
     const { code, message } = error as NodeJS.ErrnoException;
     return new SshFailure(
       code === "ENOENT" ? "no-ssh" : "other",
-      code === "ENOENT" ? "there is no ssh program on this machine" : message,
+      code === "ENOENT" ? "ssh is not installed on this machine" : message,
     );
   }
 }

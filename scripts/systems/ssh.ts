@@ -126,7 +126,7 @@ function run(
   { signal, onLine, onStartupOutput, variables }: ScriptRun,
 ): Promise<string[]> {
   return new Promise((resolve, reject) => {
-    if (signal?.aborted) return reject(new SshFailure("interrupted", `${target.name} was not asked: interrupted`));
+    if (signal?.aborted) return reject(new SshFailure("interrupted", `${target.name} was not contacted: interrupted`));
     const ssh = spawn("ssh", args, {
       stdio: ["pipe", "pipe", "pipe"],
       ...(variables ? { env: { ...variables } } : {}),
@@ -160,7 +160,7 @@ function run(
       reject(
         new SshFailure(
           error.code === "ENOENT" ? "no-ssh" : "other",
-          error.code === "ENOENT" ? "there is no ssh program on this machine" : error.message,
+          error.code === "ENOENT" ? "ssh is not installed on this machine" : error.message,
         ),
       );
     });
@@ -168,7 +168,7 @@ function run(
       signal?.removeEventListener("abort", stop);
       if (status !== 0) reject(sshFailure(target, status, stderr));
       else if (begun) resolve(lines);
-      else reject(new SshFailure("other", `the login shell on ${target.name} ended without running the command`));
+      else reject(new SshFailure("other", `the login shell on ${target.name} exited without running the command`));
     });
     ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}\n${script}`);
     // Left open for answers; a script that needs none must not wait for it to end.
@@ -227,7 +227,7 @@ export function sshFailure(target: SshTarget, status: number | null, stderr: str
     return new SshFailure(reason, `${target.name} shows ${shown}, not ${fingerprint(target.hostKey)}`);
   }
   const last = stderr.trim().split("\n").at(-1)?.trim();
-  return new SshFailure(reason, last || `ssh to ${target.name} ended with status ${status}`);
+  return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
 }
 
 /** As ssh-keygen -l prints it. */

@@ -42,7 +42,9 @@ export class VaultSecretStore implements SecretStore {
       if (statusOf(error) === 403) throw new SecretDenied(this.settings, path, "write");
       if (statusOf(error) === 400) throw new SecretConflict(this.settings, path);
       if (statusOf(error) === 404)
-        throw new Error(`Vault has no mount ${this.mount}: deploy foundation first, which makes it`, { cause: error });
+        throw new Error(`Vault has no mount ${this.mount}: deploy foundation first, which creates it`, {
+          cause: error,
+        });
       throw error;
     }
   }

@@ -93,14 +93,19 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
     "api-gaps",
     "a 200 of another form",
     (it) => (it.gaps = { generated_at: "2026-01-01T12:00:00Z", totals: {} }),
-    /^fail: .*answered 200 in another form: totals\.open/,
+    /^fail: .*answered 200 in an unexpected format: totals\.open/,
   ],
-  ["api-alerts", "an object where a list must be", (it) => (it.alerts = {}), /^fail: .*in another form: the whole/],
+  [
+    "api-alerts",
+    "an object where a list must be",
+    (it) => (it.alerts = {}),
+    /^fail: .*in an unexpected format: the body/,
+  ],
   [
     "frontend",
     "a page that is none",
     (it) => (it.page = { status: 200, type: "application/json", text: "{}" }),
-    /^fail: .*200 and no page/,
+    /^fail: .*200 without a page/,
   ],
   ["frontend", "an error page", (it) => (it.page = { ...it.page, status: 500 }), /^fail: .*answered 500/],
 ])("planted: %s: %s", async (id, _what, plant, said) => {

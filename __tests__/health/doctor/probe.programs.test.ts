@@ -320,7 +320,7 @@ describe("ssh", () => {
 
     test("one that ends the shell does not pass for a script without output", async () => {
       startWith("exit 0");
-      await expect(runScript(node, "true", { variables })).rejects.toThrow("ended without running the command");
+      await expect(runScript(node, "true", { variables })).rejects.toThrow("exited without running the command");
     });
 
     test("doctor reads the node, and fails it for their output", async () => {

@@ -106,18 +106,18 @@ export function compared(
     );
     if (ratio !== undefined)
       figures.push({
-        title: `${title}: 95th percentile, to the baseline's`,
+        title: `${title}: 95th percentile, relative to the baseline`,
         value: ratio,
         unit: "ratio",
         atMost: atMostRatio,
       });
     const outcome = () => {
       if (failed > 0) return fail(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
-      if (ratio === undefined) return inconclusive("there is no baseline of it", record);
+      if (ratio === undefined) return inconclusive("no baseline was recorded for it", record);
       return ratio <= atMostRatio
         ? pass(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)
         : fail(
-            `${p95.toFixed(1)} ms are ${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms, and ${atMostRatio} are allowed`,
+            `${p95.toFixed(1)} ms is ${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms, and the limit is ${atMostRatio}`,
             "measure both again while nothing else runs; then see the resources of the job",
           );
     };

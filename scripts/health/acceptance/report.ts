@@ -18,7 +18,7 @@ export function textAcceptance({ name, environment, checks, figures }: Acceptanc
     `gvfx ${name}: environment ${environment}`,
     ...checks.flatMap(({ title, outcome }) => [
       `  ${formatVerdict(outcome.verdict)}  ${title.padEnd(width)}  ${outcome.detail}`,
-      ...(outcome.verdict === "pass" ? [] : [`      mend: ${outcome.mend}`]),
+      ...(outcome.verdict === "pass" ? [] : [`      Fix: ${outcome.mend}`]),
     ]),
     ...figures.map(
       (figure) =>
@@ -34,7 +34,7 @@ function summary(checks: AcceptanceResult["checks"]): string {
   return [
     `${count("pass")} of ${pluralize(checks.length, "check")} passed`,
     ...(failed > 0 ? [`${failed} failed`] : []),
-    ...(unknown > 0 ? [`${unknown} could not be judged`] : []),
+    ...(unknown > 0 ? [`${unknown} inconclusive`] : []),
   ].join(", ");
 }
 
@@ -60,7 +60,7 @@ export function writeAcceptance(
 const VERDICTS: Readonly<Record<Verdict, string>> = {
   pass: "Everything passed",
   fail: "Not everything passed",
-  inconclusive: "Not everything could be judged",
+  inconclusive: "Some checks were inconclusive",
 };
 const COLOURS: Readonly<Record<Lane["stretches"][number]["kind"], string>> = {
   good: "#2a7a4b",
@@ -84,7 +84,7 @@ export function acceptancePage(result: AcceptanceResult): string {
         title: "Checks",
         body: dataTable(
           "checks",
-          ["check", "verdict", "what was seen", "what mends it"],
+          ["check", "verdict", "result", "fix"],
           checks.map(({ title, outcome }) => [
             title,
             outcome.verdict,

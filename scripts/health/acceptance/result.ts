@@ -64,8 +64,8 @@ async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Prom
     return await run(signal);
   } catch (error) {
     return inconclusive(
-      `could not be judged: ${errorMessage(error)}`,
-      signal.aborted ? "run it again: it was interrupted" : "mend the way there, and run it again",
+      `could not be checked: ${errorMessage(error)}`,
+      signal.aborted ? "run it again: it was interrupted" : "restore connectivity, then run it again",
     );
   }
 }
@@ -83,7 +83,7 @@ export function foldChecks(checks: readonly Checked[], again: string): Outcome {
   const mends = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.mend])))];
   return {
     verdict,
-    detail: `${bad.length} of ${checks.length} checks ${verdict === "fail" ? "failed" : "could not be judged"}: ${detail}`,
+    detail: `${bad.length} of ${checks.length} checks ${verdict === "fail" ? "failed" : "were inconclusive"}: ${detail}`,
     mend: `${listed(mends)}; all of them: ${again}`,
   };
 }

@@ -139,11 +139,11 @@ async function route(
     // An app that has no such page answers 404 as well.
     if (status === 404 && !CLOSED.test(text))
       return fail(
-        `/${section} answered 404, and not the gateway: the app has no such page`,
+        `/${section} answered 404 from the app, not the gateway: the app has no such page`,
         "see the frontend's image",
       );
     return status === 404
-      ? pass("404 by the gateway")
+      ? pass("404 from the gateway")
       : fail(
           `/${section} answered ${status} while it must be closed`,
           "see the key sections in Consul, and whether the gateway has read it",
@@ -155,7 +155,7 @@ async function route(
       "the gateway has not read the switch: see the job gvfx-gateway",
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
-    return fail(`/${section} answered ${status}, and no page`, "see the log of the frontend");
+    return fail(`/${section} answered ${status}, without a page`, "see the log of the frontend");
   const sources = findScripts(text, url);
   const scripts = await Promise.all(sources.map((source) => ask(source, undefined, signal)));
   const broken = scripts.findIndex((script) => script.status !== 200);
@@ -176,7 +176,7 @@ function pairs(answer: HttpResponse, section: Section, wanted: readonly string[]
   if (answer.status !== 200) return fail(`the list of ${section} answered ${answer.status}`, "see the log of the API");
   const read = pairsSchema.safeParse(json(answer, "the list of pairs"));
   if (!read.success)
-    return fail(`the list of ${section} has another form`, "compare the app's version with contracts/");
+    return fail(`the list of ${section} has an unexpected format`, "compare the app's version with contracts/");
   const found = read.data.data.filter((row) => row.section === section).map(({ pair }) => pair);
   const missing = wanted.filter((pair) => !found.includes(pair));
   const surplus = [
@@ -185,9 +185,9 @@ function pairs(answer: HttpResponse, section: Section, wanted: readonly string[]
   ];
   const wrong = [
     ...(missing.length > 0 ? [`missing: ${missing.join(", ")}`] : []),
-    ...(surplus.length > 0 ? [`not of the catalog: ${surplus.join(", ")}`] : []),
+    ...(surplus.length > 0 ? [`not in the catalog: ${surplus.join(", ")}`] : []),
   ];
-  if (wrong.length === 0 && found.join() !== wanted.join()) wrong.push(`in another order: ${found.join(", ")}`);
+  if (wrong.length === 0 && found.join() !== wanted.join()) wrong.push(`in a different order: ${found.join(", ")}`);
   return wrong.length === 0
     ? pass(`${wanted.length} pairs, in order`)
     : fail(

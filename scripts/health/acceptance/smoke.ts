@@ -140,7 +140,7 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
         ]),
     {
       id: "rl-health",
-      title: "the RL service is well",
+      title: "the RL service is healthy",
       run: each(rlServices, async (url, signal) =>
         shaped(await ask(`${url}/health`, undefined, signal), "the RL service's /health", SHAPES.health, () => "ok"),
       ),
@@ -163,7 +163,11 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       ),
     },
     { id: "fresh", title: "every pair has recent rows in every live feed", run: (signal) => fresh(options, signal) },
-    { id: "alive", title: `new rows come within ${options.apart.toString()}`, run: (signal) => alive(options, signal) },
+    {
+      id: "alive",
+      title: `new rows arrive within ${options.apart.toString()}`,
+      run: (signal) => alive(options, signal),
+    },
   ];
 }
 
@@ -173,21 +177,25 @@ function oneWorker(ask: () => Promise<string | undefined>, { commands }: SmokeOp
     title: "no two workers run",
     async run() {
       const found = await ask().catch((error: Error) => error);
-      if (found instanceof Error) return inconclusive(found.message, `see who runs: ${commands.lease}`);
-      return found === undefined ? pass("at most one") : fail(`TWO WORKERS: ${found}`, `at once: ${commands.lease}`);
+      if (found instanceof Error)
+        return inconclusive(found.message, `see which workers are running: ${commands.lease}`);
+      return found === undefined
+        ? pass("at most one")
+        : fail(`TWO WORKERS: ${found}`, `immediately run: ${commands.lease}`);
     },
   };
 }
 
 function knownAddress(ask: NonNullable<SmokeOptions["publicAddress"]>, { commands }: SmokeOptions): AcceptanceCheck {
-  const see = `see what the worker says: ${commands.lease}`;
+  const see = `check the worker's state: ${commands.lease}`;
   return {
     id: "public-address",
-    title: "the exchange knows the worker's address",
+    title: "the worker's address is on the exchange's allowlist",
     async run() {
       const found = await ask().catch((error: Error) => error);
       if (found instanceof Error) return inconclusive(found.message, see);
-      if (!found?.address) return inconclusive(found ? "nobody tells the address" : "no worker of Nomad's runs", see);
+      if (!found?.address)
+        return inconclusive(found ? "the address is not reported" : "no Nomad worker is running", see);
       return found.expected
         ? pass(found.address)
         : fail(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
@@ -248,13 +256,13 @@ function shaped(answer: HttpResponse, path: string, shape: z.ZodType, found: (bo
   try {
     body = json(answer, path);
   } catch (error) {
-    return fail((error as Error).message, "see what answers there: it is not the app");
+    return fail((error as Error).message, "check what is listening there: it is not the app");
   }
   const read = shape.safeParse(body);
   if (read.success) return pass(found(read.data));
   const [issue] = read.error.issues;
   return fail(
-    `${path} answered 200 in another form: ${issue.path.join(".") || "the whole"}: ${issue.message}`,
+    `${path} answered 200 in an unexpected format: ${issue.path.join(".") || "the body"}: ${issue.message}`,
     "compare the app's version with contracts/: its callers would take this answer for valid",
   );
 }
@@ -273,7 +281,7 @@ function paged({ status, headers, text }: HttpResponse): Outcome {
   if (status !== 200) return fail(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
     ? pass("a page")
-    : fail("it answered 200 and no page", "see what answers there: it is not the app");
+    : fail("it answered 200 without a page", "check what is listening there: it is not the app");
 }
 
 /** Newest row of a pair's feed; undefined when there is none within the feed's longest silence. */
@@ -290,7 +298,7 @@ export async function newest(
 }
 
 const workerLog = ({ commands }: SmokeOptions): string =>
-  `what the worker says: ${commands.log}; what else is not well: ${commands.why}`;
+  `the worker's log: ${commands.log}; other problems: ${commands.why}`;
 
 async function fresh(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
   const now = await options.data.now();
@@ -333,6 +341,6 @@ async function alive(options: SmokeOptions, signal: AbortSignal): Promise<Outcom
       )
     : inconclusive(
         `${pair}: no new row within ${options.apart.toString()}, and no worker runs that would write one`,
-        `see who has it: ${options.commands.lease}`,
+        `see who holds the lease: ${options.commands.lease}`,
       );
 }

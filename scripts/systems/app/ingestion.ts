@@ -62,7 +62,7 @@ export function appApi(address: string, token: string | undefined, responseTimeo
           throw new ProblemError(
             "api-unreached",
             { address },
-            `the app's api at ${address} was not reached, so nothing was ingested: ${error.message}`,
+            `the app's API at ${address} is unreachable, so nothing was ingested: ${error.message}`,
           );
         return { outcome: "lost", reason: error.message };
       }
@@ -73,8 +73,7 @@ export function appApi(address: string, token: string | undefined, responseTimeo
 function parseResult({ status, text }: HttpResponse): IngestResult {
   if (status === 202 || status === 200) {
     const summaries = summarySchema.safeParse(parseJson(text));
-    if (!summaries.success)
-      return { outcome: "lost", reason: `it answered ${status} with something else than a summary` };
+    if (!summaries.success) return { outcome: "lost", reason: `it answered ${status} without a summary` };
     const [summary] = summaries.data;
     if (!summary) return { outcome: "skipped" };
     const rows = Object.entries(summary).reduce(

@@ -41,11 +41,11 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
   const parseResponse = <T>(response: HttpResponse, schema: z.ZodType<T>, what: string): T => {
     if (response.status === 401)
       throw new Error(
-        `the legacy API refuses the API_TOKEN of its own env files (status 401): it runs with another one; restart it, and repeat`,
+        `the legacy API refuses the API_TOKEN of its own env files (status 401): it is running with a different token. Fix: restart it, then retry`,
       );
     if (response.status !== 200) throw new UnexpectedResponse(response.status, what);
     const read = schema.safeParse(parseJson(response.text));
-    if (!read.success) throw new UnexpectedResponse(response.status, `${what} (in a form that is not known)`);
+    if (!read.success) throw new UnexpectedResponse(response.status, `${what} (unrecognized response format)`);
     return read.data;
   };
   return {
@@ -81,7 +81,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
         throw new ProblemError(
           "kill-switch-not-set",
           { agent, enabled },
-          `${what} was set ${enabled ? "on" : "off"}, and the API answers that it is ${now.enabled ? "on" : "off"}; see its log (backend-api.log), and repeat`,
+          `${what} was set ${enabled ? "on" : "off"}, but the API reports that it is ${now.enabled ? "on" : "off"}; see its log (backend-api.log), then retry`,
         );
     },
     // Asks the exchange for every open execution, one after the other.

@@ -80,7 +80,7 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
       throw new ProblemError(
         "no-admin-key",
         { variable: LEGACY_KEY_VARIABLE },
-        `${LEGACY_KEY_VARIABLE} has not the form of an admin key, <instance>|01…; take it from the legacy host, where the image's ./generate_admin_key.sh prints it`,
+        `${LEGACY_KEY_VARIABLE} is not in the format of an admin key, <instance>|01…; get it from the legacy host, where the image's ./generate_admin_key.sh prints it`,
       );
     return given;
   }
@@ -89,7 +89,7 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   if (!convexAdminKey)
     throw new Error(
       `${LEGACY_KEY_VARIABLE} is not set, and the environment names no command that prints the key (legacy.commands.convexAdminKey), ` +
-        `so legacy's Convex shows nothing; export the variable, or add the command, ` +
+        `so legacy's Convex cannot be read; export the variable, or add the command, ` +
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
   const lines = await runScript(machine(LEGACY), asLoginUser(checkout, convexAdminKey), {

@@ -22,7 +22,7 @@ export interface AdminKeyStore {
 export function adminKeyStore(connection: Connection): AdminKeyStore {
   const { env } = connection;
   const [secretPath, keyPath] = [secretLocation(env, SECRET_PATH), secretLocation(env, KEY_PATH)];
-  const secrets = connection.secrets(`read ${secretPath}, which makes Convex's admin key`);
+  const secrets = connection.secrets(`read ${secretPath}, from which Convex's admin key is derived`);
   const instance = env.dataPlane.convexInstance;
   return {
     path: keyPath,
@@ -38,10 +38,10 @@ export function adminKeyStore(connection: Connection): AdminKeyStore {
           secretText === DENIED ? "secret-denied" : "no-secret",
           { path: secretPath },
           secretText !== DENIED
-            ? `INSTANCE_SECRET, from which the admin key is made, is not in ${secretStoreName(env)} at ${secretPath}.\nFix: gvfx secrets init`
+            ? `INSTANCE_SECRET, from which the admin key is derived, is not in ${secretStoreName(env)} at ${secretPath}.\nFix: gvfx secrets init`
             : storedKey === DENIED
               ? `the token in ${secretTokenVariable(env)} may read neither ${secretPath} (INSTANCE_SECRET) nor a key in ${keyPath}; use a token that may read one of them`
-              : `${keyPath} has no admin key, and this token may not read ${secretPath} to make one.\nFix: with the operator's token, gvfx secrets init`,
+              : `${keyPath} has no admin key, and this token may not read ${secretPath} to derive one.\nFix: with the operator's token, gvfx secrets init`,
         );
       }
       const secret = parseInstanceSecret(secretText);

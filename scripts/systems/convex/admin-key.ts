@@ -41,8 +41,8 @@ export function parseInstanceSecret(text: string): Buffer {
   const secret = text.trim();
   if (!/^[0-9a-fA-F]{64}$/.test(secret))
     throw new Error(
-      `INSTANCE_SECRET is not ${SECRET_LENGTH} bytes of hex (64 digits), so neither Convex starts with it nor a key can be made; ` +
-        `write a right one to the secret store, for example of: openssl rand -hex 32`,
+      `INSTANCE_SECRET is not ${SECRET_LENGTH} bytes of hex (64 digits), so Convex cannot start and no admin key can be derived; ` +
+        `write a valid one to the secret store, for example from: openssl rand -hex 32`,
     );
   return Buffer.from(secret, "hex");
 }
@@ -60,7 +60,7 @@ export function computeAdminKey(
   nonce: Uint8Array = randomBytes(NONCE_LENGTH),
 ): string {
   if (secret.length !== SECRET_LENGTH)
-    throw new Error(`the instance secret has ${secret.length} bytes; Convex wants ${SECRET_LENGTH}`);
+    throw new Error(`the instance secret has ${secret.length} bytes; Convex requires ${SECRET_LENGTH}`);
   // convex_keys.proto, AdminKey: field 2 the time of issue, field 3 the member 0.
   const plaintext = Uint8Array.from([0x10, ...varint(issued), 0x18, 0x00]);
   return `${instance}|${Buffer.concat([VERSION, nonce, gcmsiv(sealingKey(secret), nonce, VERSION).encrypt(plaintext)]).toString("hex")}`;

@@ -144,7 +144,7 @@ export class ConvexApi {
       return new ConvexFailure(
         "key-refused",
         `Convex of ${side} at ${address} refuses the admin key (status ${status}): ` +
-          `it belongs to another instance, or was made from another secret; see which key is used: gvfx data admin-key --side ${side}`,
+          `it belongs to another instance, or was derived from another secret; see which key is used: gvfx data admin-key --side ${side}`,
       );
     // The body may not be Convex's JSON, for example a proxy's error page.
     const error = errorSchema.safeParse(parseJson(text)).data;

@@ -173,7 +173,7 @@ async function runCli(
   );
   const command = `convex ${args[0]}${args[0] === "env" ? ` ${args[1]}` : ""}`;
   return new Promise((done, fail) => {
-    if (signal?.aborted) return fail(new CliFailure(`${command} was not begun: interrupted`));
+    if (signal?.aborted) return fail(new CliFailure(`${command} was not started: interrupted`));
     const child = spawn(process.execPath, [join(resolve(packageFolder), "bin", "main.js"), ...args], {
       cwd: folder,
       env: {
@@ -222,7 +222,7 @@ async function runCli(
       if (status === 0) return done(output);
       fail(
         new CliFailure(
-          `${command} at ${access.side} (${access.address}) ended ${killedBy ? `by ${killedBy}` : `with status ${status}`}: ${recentLines.slice(-5).join(" | ") || "it said nothing"}`,
+          `${command} at ${access.side} (${access.address}) ${killedBy ? `was killed by ${killedBy}` : `exited with status ${status}`}: ${recentLines.slice(-5).join(" | ") || "no output"}`,
           recentLines,
         ),
       );

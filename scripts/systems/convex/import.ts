@@ -76,8 +76,8 @@ export async function importSnapshot(
   if (earlier && (earlier.state === "in_progress" || earlier.state === "completed")) {
     options.log?.(
       earlier.state === "completed"
-        ? `import ${earlier.id} of this snapshot is over: it ended after an earlier run of this command`
-        : `import ${earlier.id} of this snapshot runs already: waiting for its end`,
+        ? `import ${earlier.id} of this snapshot is complete: it finished after an earlier run of this command`
+        : `import ${earlier.id} of this snapshot is already running: waiting for it to finish`,
     );
     return { ...(await follow(instance, earlier.id, snapshot, records, options)), how: "followed", resumedParts: 0 };
   }
@@ -120,7 +120,7 @@ async function requireNoOtherImport(instance: ConvexInstance, own: string | unde
   if (other)
     throw new ConvexFailure(
       "refused",
-      `Convex of ${instance.access.side} is importing something else already (import ${other.id}${other.message ? `: ${other.message}` : ""}), which this machine did not begin; wait until it is over, then run this again`,
+      `Convex of ${instance.access.side} is already running another import (import ${other.id}${other.message ? `: ${other.message}` : ""}), which this machine did not start; wait for it to finish, then run this again`,
     );
 }
 
@@ -159,7 +159,7 @@ async function follow(
       if (status.state === "failed") {
         await records.remove(name, snapshot);
         throw new ImportFailed(
-          `Convex of ${side} could not import ${snapshot.path}: ${status.message ?? `it does not say why; see ${instance.access.log ?? "its log"}`}`,
+          `Convex of ${side} could not import ${snapshot.path}: ${status.message ?? `no reason given; see ${instance.access.log ?? "its log"}`}`,
         );
       }
       if (status.state === "waiting_for_confirmation") await confirm(instance, status);
@@ -167,7 +167,7 @@ async function follow(
     }
   } catch (error) {
     step.failed(
-      signal?.aborted ? "interrupted: the backend may go on; run the same command to follow it" : "see below",
+      signal?.aborted ? "interrupted: the backend may continue; run the same command to follow it" : "see below",
     );
     throw error;
   }

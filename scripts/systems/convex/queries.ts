@@ -23,7 +23,7 @@ export class QueryFailed extends Error {
     reason: string,
   ) {
     super(
-      `Convex refused ${path}: ${reason}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: an import of data does not bring them)" : ""}`,
+      `Convex refused ${path}: ${reason}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: a data import does not include them)" : ""}`,
     );
     this.name = "QueryFailed";
   }
@@ -79,6 +79,6 @@ function isTransient(error: unknown): boolean {
 }
 
 /** A stack trace of the app's function follows after the first line. */
-function firstLine(text = "without a reason"): string {
+function firstLine(text = "no reason given"): string {
   return text.split("\n")[0].slice(0, 300);
 }

@@ -162,7 +162,7 @@ export async function uploadSnapshot(
       }),
     );
     await records.append(name, snapshot, { kind: "finished", importId });
-    step.done(parts.length > 0 ? `went on after part ${parts.length} of an earlier upload` : undefined);
+    step.done(parts.length > 0 ? `resumed after part ${parts.length} of an earlier upload` : undefined);
     return { importId, resumedParts: parts.length };
   } catch (error) {
     step.failed(signal?.aborted ? "interrupted" : "see below");

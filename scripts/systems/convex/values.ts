@@ -22,7 +22,7 @@ export function parseExported(line: string): Fields {
   const marked = line.replace(TOKEN, (token) => (token.startsWith('"') ? token : `{"${NUMBER}":"${token}"}`));
   const parsed: unknown = JSON.parse(marked);
   if (parsed === null || typeof parsed !== "object" || Array.isArray(parsed) || NUMBER in parsed)
-    throw new SyntaxError("the line is no JSON object");
+    throw new SyntaxError("the line is not a JSON object");
   return decodeValue(parsed) as Fields;
 }
 

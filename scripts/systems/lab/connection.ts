@@ -61,7 +61,9 @@ export function connectToLab(
       // Use an operator's permissions, so that a missing one shows up in the lab.
       const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? stackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
-        throw new Error(`${stack} is not deployed in the lab, whose Nomad this needs; bring it up with: npm run lab`);
+        throw new Error(
+          `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
+        );
       return {
         addresses: [...new Set([nomad.address, ...nomadAddresses(machines)])],
         namespace: env.nomad.namespace,
@@ -103,7 +105,7 @@ export function connectToLab(
       });
       if (published.length > 0) return published.map((address) => `http://${address}`);
       throw new Error(
-        `the lab publishes port ${services[0].port} of none of ${services.map(({ name }) => name).join(", ")}, ` +
+        `the lab does not publish port ${services[0].port} on any of ${services.map(({ name }) => name).join(", ")}, ` +
           `so ${what} cannot be reached from here; add it to lab.published in environments/lab.ts and run: npm run lab`,
       );
     },

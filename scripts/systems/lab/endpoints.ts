@@ -72,13 +72,13 @@ export function formatPublishedEndpoints(
   return [
     ...rows.map(([name, url, token]) => `  ${name.padEnd(names)}  ${url.padEnd(urls)}  ${token}`.trimEnd()),
     "",
-    "Certificates are signed by the lab's own authorities. In a browser: accept the warning once, or import these",
-    'files in a profile that you use for the lab alone. Programs take them as --cacert or by: eval "$(npm run -s gvfx -- lab open --env)"',
+    "Certificates are signed by the lab's own CAs. In a browser: accept the warning once, or import these",
+    'files into a profile that you use only for the lab. For programs, use --cacert or run: eval "$(npm run -s gvfx -- lab open --env)"',
     `  ${access.vault ? "Consul, OpenBao" : "Consul         "}  ${ca.lab}`,
     `  Nomad            ${ca.nomad ?? "not deployed yet"}`,
     "",
-    "By shell: npm run gvfx -- lab exec server-1 -- bash; as a user's device: npm run gvfx -- lab exec device -- bash",
-    "By SSH, as foundation delivers to the nodes:",
+    "Shell: npm run gvfx -- lab exec server-1 -- bash; as a user's device: npm run gvfx -- lab exec device -- bash",
+    "SSH, as foundation uses it to provision the nodes:",
     ...listSshEndpoints(env, lab).map(
       ({ user, host, port, machine }) => `  ${machine.padEnd(8)}  ssh ${ssh.join(" ")} -p ${port} ${user}@${host}`,
     ),

@@ -103,7 +103,7 @@ async function waitForProcess(writer: Writer, inspect: () => Promise<HostStatus>
     throw new Error(
       status.running
         ? `the pid file of the legacy ${writer} names process ${status.running.pid} after its start, which is "${status.running.args}"; see its log on the legacy host`
-        : `the legacy ${writer} was started, and no process is there that its pid file names after ${START_TIMEOUT_MS / 1_000} s; see its log on the legacy host, and repeat`,
+        : `the legacy ${writer} was started, but its pid file names no running process after ${START_TIMEOUT_MS / 1_000} s; see its log on the legacy host, then retry`,
     );
 }
 
@@ -137,7 +137,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
   const free = words.find(([kind]) => kind === "free")?.[1];
   if (free === undefined)
     throw new Error(
-      "the legacy host did not say how much space is free where the checkout is (df -Pk .); see that it runs there",
+      "the legacy host did not report the free space in the checkout (df -Pk .); check that this command works there",
     );
   return { writers: { worker: writer("worker"), api: writer("api") }, freeBytes: Number(free) * 1_024 };
 }

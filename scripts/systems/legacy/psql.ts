@@ -25,7 +25,7 @@ export const queryScript = (url: string, sql: string): string => inBash(psqlScri
 /** As libpq's variables, quoted for a shell. @throws Error when it is no address of a database */
 export function libpqVariables(url: string): string {
   if (!URL.canParse(url) || !/^postgres(ql)?:$/.test(new URL(url).protocol))
-    throw new Error("TIMESCALE_URL is no address of a Postgres (postgres://user:password@host:port/database)");
+    throw new Error("TIMESCALE_URL is not a Postgres URL (postgres://user:password@host:port/database)");
   const { hostname, port, username, password, pathname, searchParams } = new URL(url);
   const values: Readonly<Record<string, string>> = {
     PGHOST: hostname,

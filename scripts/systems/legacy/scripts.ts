@@ -65,7 +65,7 @@ export function replaceScript(
   return `${FUNCTIONS}
 set -eu
 file=$(target_of ${quoted(path)})
-[ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by somebody meanwhile" >&2; exit 3; }
+[ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by someone else in the meantime" >&2; exit 3; }
 ${backup === undefined ? "" : `if [ ! -e ${quoted(backup)} ]; then cp -p "$file" ${quoted(`${backup}.new`)}; mv ${quoted(`${backup}.new`)} ${quoted(backup)}; fi`}
 new=$(mktemp "$file.XXXXXX")
 trap 'rm -f "$new"' EXIT
@@ -108,8 +108,8 @@ args=$(args_of "$pid") || exit 0
 case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process is gone, or another has its pid.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
-${command === undefined ? 'kill -TERM "$pid"' : `${loginCommand(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} ended with status $?" >&2; exit 1; }`}
-gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") goes on after SIGKILL" >&2; exit 4; }; }
+${command === undefined ? 'kill -TERM "$pid"' : `${loginCommand(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`}
+gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") is still running after SIGKILL" >&2; exit 4; }; }
 # Another process may have this pid soon.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
 }

@@ -117,7 +117,7 @@ export class NomadOperator {
     const before = new Set(await this.listRuns(id));
     await this.call(`running ${id}`, `/v1/job/${id}/periodic/force`, "POST", {});
     const run = (await this.listRuns(id)).find((one) => !before.has(one));
-    if (run === undefined) throw new Error(`${id} was not run: another run of it is not over`);
+    if (run === undefined) throw new Error(`${id} was not run: another run is still in progress`);
     return run;
   }
 

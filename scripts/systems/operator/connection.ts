@@ -46,7 +46,7 @@ export function connectAsOperator(
       const token = consulToken ?? localOutput(env, "cutover", "operator-consul-token");
       if (!token && who !== "anybody")
         throw new MissingCredential(
-          `CONSUL_HTTP_TOKEN is not set; the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) where Consul's certificate is of an own authority`,
+          `CONSUL_HTTP_TOKEN is not set; use the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) if Consul's certificate is from a private CA`,
         );
       return {
         addresses: consulAddresses(env, variables),
@@ -65,7 +65,7 @@ export function connectAsOperator(
       const { vaultToken, vaultCa, vaultNamespace } = readVaultCredentials(variables, readFile);
       if (!vaultToken)
         throw new MissingCredential(
-          `VAULT_TOKEN is not set: export a token that may ${purpose}, and VAULT_CACERT (PEM file) where Vault's certificate is of an own authority`,
+          `VAULT_TOKEN is not set: export a token that may ${purpose}, and VAULT_CACERT (PEM file) if Vault's certificate is from a private CA`,
         );
       return new VaultClient(operatorAddress, { ca: vaultCa, ...transport }, vaultToken, namespace ?? vaultNamespace);
     },
@@ -110,9 +110,9 @@ function readNomadCa(env: Environment, variables: Variables, readFile: (path: st
   const ca = authorityOf(env) ?? (file ? readFile(file) : localOutput(env, "foundation", "nomad-ca"));
   if (ca) return ca;
   throw new MissingCredential(
-    `the authority of Nomad's certificates is not known: ` +
-      `write ${env.nomad.authorityFile} by ${gvfxFor(env.name)} authority, ` +
-      `or set NOMAD_CACERT to a file with it (${output(env, "foundation", "nomad-ca")})`,
+    `Nomad's CA certificate was not found: ` +
+      `write ${env.nomad.authorityFile} with ${gvfxFor(env.name)} authority, ` +
+      `or set NOMAD_CACERT to a file that contains it (${output(env, "foundation", "nomad-ca")})`,
   );
 }
 
@@ -123,7 +123,7 @@ function consulAddresses({ consul }: Environment, variables: Variables): string[
     const address = /^https?:\/\//.test(given) ? given : `http://${given}`;
     if (URL.canParse(address)) return [address];
     throw new Error(
-      `CONSUL_HTTP_ADDR is "${given}", which is no address, so Consul cannot be asked; correct it, or unset it to use ${consul.address} of the environment`,
+      `CONSUL_HTTP_ADDR is "${given}", which is not a valid address, so Consul cannot be queried; correct it, or unset it to use ${consul.address} of the environment`,
     );
   }
   const each = consul.servers.map((server) => {

@@ -75,7 +75,7 @@ export function requireExistingState(env: Environment, stack?: string): void {
     "former-states",
     { files },
     `"${env.name}" keeps its states in HCP Terraform, and ${files.join(", ")} ${files.length === 1 ? "is" : "are"} still here.\n` +
-      `A workspace that begins empty would make everything a second time, so nothing was done.\n` +
+      `A workspace that starts empty would create everything a second time, so nothing was done.\n` +
       `Fix: ${gvfxFor(env.name)} hcp move-state`,
   );
 }

@@ -5,15 +5,15 @@ const WAITS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^Waiting for the manually locked workspace/, "the workspace is locked; unlock it there, when nothing needs it"],
   [
     /^Waiting for \d+ run\(s\) to finish before being queued/,
-    "a run before it is under way, or waits to be confirmed; confirm or discard that one there",
+    "an earlier run is in progress or awaits confirmation; confirm or discard that one there",
   ],
-  [/^Waiting for \d+ queued run\(s\) to finish/, "runs of other workspaces have all agents"],
+  [/^Waiting for \d+ queued run\(s\) to finish/, "all agents are busy with other workspaces"],
   [
     /^Waiting for the \w+ to start.*elapsed/,
-    "no agent has taken it, or a newer run of the workspace waits to be confirmed; look whether one of the pool runs on the tailnet",
+    "no agent has taken it, or a newer run of the workspace awaits confirmation; check that an agent of the pool is running on the tailnet",
   ],
-  [/^Waiting for cost estimate/, "its cost is estimated"],
-  [/^\d+ tasks still pending/, "tasks that the organization has put before it have not ended"],
+  [/^Waiting for cost estimate/, "cost estimation is in progress"],
+  [/^\d+ tasks still pending/, "the organization's run tasks have not finished"],
 ];
 
 /** @returns a handler for Terraform's output lines that logs what the run is waiting for */
