@@ -127,7 +127,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
       expect(await operator.awaitChecks(worker.look, 90)).toContain(dataNode.name);
       await operator.follow(worker.otherwise[0]);
       const smoke = await operator.runAll(served.look, { accept: [1] });
-      expect(smoke).toMatch(/pass +new rows come/);
+      expect(smoke).toMatch(/pass +new rows arrive/);
       for (const { on } of lab.published.filter(({ machine }) => machine === dataNode.name))
         expect(smoke).not.toMatch(new RegExp(`fail .*:${on}`));
       await operator.follow(served.otherwise[0]);
