@@ -78,7 +78,10 @@ async function withOthers(
 
 /** By a claim; some find something else in their way first, and the last ones may come when all is over. */
 const refused = (intrusions: readonly Intrusion[]): readonly Intrusion[] =>
-  intrusions.filter(({ status, said }) => status === 1 && /has not ended|is under way/.test(said));
+  intrusions.filter(
+    ({ status, said }) =>
+      status === 1 && /is unfinished[,;.]|is in progress, and running both|another run is in progress/.test(said),
+  );
 const didSomething = (intrusions: readonly Intrusion[], typed: string): readonly Intrusion[] =>
   intrusions.filter((other) => other.typed.startsWith(typed) && other.status === 0);
 

@@ -56,7 +56,7 @@ export function formatExecution(
       return `Interrupted at ${execution.step}. Resume: ${again}${direction === "forward" ? `; or roll back: ${commands.rollBack}` : ""}`;
     case "refused":
       if (execution.why === "locked")
-        return `Refused: another run is under way (${execution.holder.who}, since ${execution.holder.since}). Nothing was changed. Check its progress: ${commands.status}`;
+        return `Refused: another run is in progress (${execution.holder.who}, since ${execution.holder.since}). Nothing was changed. Check its progress: ${commands.status}`;
       return [
         `Refused: the plan is stale. Nothing was changed. Ledger entries since it was created:`,
         ...execution.since.map((entry) => `  ${entryText(entry)}`),

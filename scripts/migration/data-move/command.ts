@@ -157,7 +157,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           if (flags.resume !== (unfinished !== undefined))
             throw refusal([
               unfinished
-                ? `the data move ${unfinished} has not ended. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
+                ? `the data move ${unfinished} is unfinished. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
                   `See: ${settings.commands.move} status`
                 : `"${env.name}" has no unfinished data move. To start one: ${settings.commands.move}`,
             ]);
