@@ -160,7 +160,7 @@ export async function startAction(context: ActionContext): Promise<number> {
   if (half.length > 0)
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
-        `To roll back to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
+        `To revert to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
         `to resume it, repeat its command: --in-place with that --snapshot and --to`,
     );
   const jobs = access.jobs();

@@ -52,7 +52,7 @@ export function restoreAccess(connection: Connection): RestoreAccess {
       const { s3 } = env.dataPlane.backup;
       if (!s3)
         throw new Error(
-          `"${env.name}" keeps no second copy of its backups (dataPlane.backup.s3 is not set), so there is none to restore from; use --from local`,
+          `"${env.name}" keeps no off-site copy of its backups (dataPlane.backup.s3 is not set), so there is none to restore from; use --from local`,
         );
       return {
         image,

@@ -177,7 +177,7 @@ done
 `;
   return script(`root=${quoted(volumesRoot)}
 half=$(${HALF_DONE.replaceAll("\n", "; ")})
-[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or roll back (data restore --undo); nothing was removed"
+[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_PREFIX}"*; do
   [ -f "$folder/${STATE_FILE}" ] || continue
   rm -rf "$folder"
