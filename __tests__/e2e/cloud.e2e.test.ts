@@ -283,7 +283,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       const { status, output } = await plan();
       expect(status).toBe(1);
       expect(words(output)).toContain(
-        'firewall group "production witness" has 3 rules, of which the platform made 2. The others open witness to the internet',
+        'firewall group "production witness" has 3 rules, of which the platform created 2. The others open witness to the internet',
       );
     });
 

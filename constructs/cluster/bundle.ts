@@ -88,7 +88,7 @@ export function bundleText(files: readonly BundleFile[]): string {
   for (const { path, content } of files) {
     if (content.split("\n").some((line) => line.startsWith(`${FILE_MARK} `)))
       throw new Error(
-        `${path} has a line that begins with "${FILE_MARK}", where the next file of the bundle would begin; write that line otherwise`,
+        `${path} has a line that begins with "${FILE_MARK}", where the next file of the bundle would begin; change that line`,
       );
     assertPlain(path, content);
   }

@@ -56,7 +56,7 @@ export function clusterNodes(
     throw new Error(
       `the witness "${env.witness.name}" has no ${address === undefined ? "tailnet address" : "host key"}: ` +
         `the cluster would be two servers, which stop when one is lost; ` +
-        `pass what the Witness construct made, or name an existing machine in the environment (witness.tailnetAddress, ` +
+        `pass the Witness construct's outputs, or name an existing machine in the environment (witness.tailnetAddress, ` +
         `witness.ssh.hostKey)`,
     );
   }

@@ -36,7 +36,7 @@ export class Witness extends Construct {
     const { vultr, witness } = env;
     if (!vultr.enabled)
       throw new Error(
-        `the environment "${env.name}" has vultr.enabled = false (${vultr.reason}); do not make a Witness, the machine exists already`,
+        `the environment "${env.name}" has vultr.enabled = false (${vultr.reason}); do not create a Witness: the machine already exists`,
       );
     const description = `${env.name} witness`;
 
@@ -69,8 +69,8 @@ export class Witness extends Construct {
           {
             condition: `\${self.rule_count <= ${rules.length}}`,
             errorMessage:
-              `Vultr's firewall group "${description}" has \${self.rule_count} rules, of which the platform made ${rules.length}. ` +
-              `The others open ${witness.name} to the internet, and it must be reached over the tailnet alone. ` +
+              `Vultr's firewall group "${description}" has \${self.rule_count} rules, of which the platform created ${rules.length}. ` +
+              `The others open ${witness.name} to the internet, but it must be reachable only over the tailnet. ` +
               `Remove them in Vultr's console (Network, Firewall), then deploy again.`,
           },
         ],

@@ -27,8 +27,8 @@ export class Evidence extends Construct {
         condition: `\${${this.keys.fqn}.var["${gate}"] == "pass"}`,
         errorMessage:
           `${what} needs the evidence of gate "${gate}", whose verdict is not pass. ` +
-          `Terraform would otherwise take away the way back before the way forward is proven. ` +
-          `Run the cutover to that gate (docs/architecture.md, section Cutover), or undo this change of the environment file.`,
+          `Terraform would otherwise remove the rollback path before the new system is verified. ` +
+          `Run the cutover to that gate (docs/architecture.md, section Cutover), or revert this change to the environment file.`,
       },
     ];
   }

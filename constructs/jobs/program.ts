@@ -21,7 +21,7 @@ export function programText(file: string): string {
   const text = findBundle(file)?.text ?? readFileSync(join(RUNTIME, file), "utf8");
   if (text.includes("{{"))
     throw new Error(
-      `runtime/${file} contains two opening braces in a row: Nomad would take them for a template's; put a space between them`,
+      `runtime/${file} contains two opening braces in a row: Nomad would parse them as a template delimiter; put a space between them`,
     );
   return text;
 }

@@ -91,7 +91,7 @@ export interface RenderedPolicy extends Pick<TailnetPolicy, "tagOwners" | "group
 export function onTailnet(environment: Environment): TailnetEnvironment {
   if (hasTailnet(environment)) return environment;
   const { reason } = environment.tailnet as Extract<Environment["tailnet"], { enabled: false }>;
-  throw new Error(`"${environment.name}" has no tailnet, and so no policy of who reaches what: ${reason}`);
+  throw new Error(`"${environment.name}" has no tailnet, and therefore no access policy: ${reason}`);
 }
 
 /** A node's name as the control server's API has it: headscale's leaves the domain out. */

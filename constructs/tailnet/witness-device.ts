@@ -37,7 +37,7 @@ export class WitnessDevice extends Construct {
             condition: `\${timecmp(self.created, ${joinedAfter}) >= 0}`,
             errorMessage:
               `The tailnet's device ${hostname} (\${join(" and ", self.addresses)}) joined on \${self.created}, ` +
-              `before the key of the present witness was made: it is a former one, and certificates would name its address. ` +
+              `before the current witness's auth key was created: it is a stale device, and certificates would name its address. ` +
               `Remove it in the admin console (Machines), then deploy again.`,
           },
         ],
@@ -54,8 +54,8 @@ export class WitnessDevice extends Construct {
           {
             condition: `\${self.output.address == ${address}}`,
             errorMessage:
-              `The witness ${hostname} has another tailnet address, \${${address}}, than the one that certificates and agents name, ` +
-              `\${self.output.address}. Deploy with -replace for this address, so they are made anew; one server at a time keeps the quorum.`,
+              `The witness ${hostname} has the tailnet address \${${address}}, but certificates and agents use ` +
+              `\${self.output.address}. Deploy with -replace for this address, to regenerate them; servers restart one at a time, which keeps the quorum.`,
           },
         ],
       },

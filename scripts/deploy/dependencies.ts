@@ -35,12 +35,13 @@ async function lookAt(
     const plan = await terraform.plan(stack, file, { refresh: false });
     const changes = plan === undefined ? [] : readPlan(stack, plan).changes;
     const first = changes.filter((change) => !isRollout(change));
-    if (first.length > 0) return { refused: [`${stack} has changes that come first: ${addresses(first)}`], notes: [] };
+    if (first.length > 0)
+      return { refused: [`${stack} has changes that must be deployed first: ${addresses(first)}`], notes: [] };
     return {
       refused: [],
       notes:
         changes.length > 0
-          ? [`${stack} has changes too, of what runs already; they may come later: ${addresses(changes)}`]
+          ? [`${stack} also has changes to existing resources, which can be deployed later: ${addresses(changes)}`]
           : [],
     };
   } catch (error) {
@@ -48,7 +49,7 @@ async function lookAt(
     return {
       refused: [],
       notes: [
-        `whether ${stack} has changes cannot be seen with these credentials${"problem" in outcome ? `: ${outcome.problem.split("\n")[0]}` : ""}`,
+        `${stack} cannot be checked for changes with these credentials${"problem" in outcome ? `: ${outcome.problem.split("\n")[0]}` : ""}`,
       ],
     };
   }

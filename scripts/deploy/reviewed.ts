@@ -18,7 +18,7 @@ export async function mustBePlanOf(stack: string, stackText: string, file: strin
   const { run_id: run } = (parseJson(content.toString("utf8")) ?? {}) as { readonly run_id?: unknown };
   if (typeof run === "string") return;
   const planned = await configurationIn(content).catch((error: Error) => {
-    throw new Error(`${file} is no plan of Terraform's (${error.message}).\nFix: ${gvfx} diff ${stack} --save plans`, {
+    throw new Error(`${file} is not a Terraform plan (${error.message}).\nFix: ${gvfx} diff ${stack} --save plans`, {
       cause: error,
     });
   });

@@ -7,7 +7,7 @@ export function stacksNamed(names: readonly string[]): StackId[] {
   const unknown = names.filter((name) => !(STACK_IDS as readonly string[]).includes(name));
   if (unknown.length > 0)
     throw new Error(
-      `${unknown.join(", ")} ${unknown.length === 1 ? "is no stack" : "are no stacks"}; there are ${STACK_IDS.join(", ")}`,
+      `${unknown.join(", ")} ${unknown.length === 1 ? "is not a stack" : "are not stacks"}; choose from ${STACK_IDS.join(", ")}`,
     );
   return STACK_IDS.filter((stack) => names.length === 0 || names.includes(stack));
 }

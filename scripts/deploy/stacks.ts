@@ -164,7 +164,7 @@ async function confirmed(
   const answer = (
     await ask(
       dangerous
-        ? `This would destroy or lose something. To deploy it all the same, type the stack's name (${stack}): `
+        ? `This would destroy or lose something. To deploy it anyway, type the stack's name (${stack}): `
         : `Deploy ${stack}? [y/N] `,
     )
   )

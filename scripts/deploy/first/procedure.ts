@@ -138,9 +138,9 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
       title: "your secrets",
       async run() {
         const stored = await readStored();
-        if (!stored) return "Nomad does not answer yet; they are checked after foundation";
+        if (!stored) return "Nomad is not responding yet; they are checked after foundation";
         secrets = await collectSecrets(env, stored, secrets);
-        return "none that a job requires is missing";
+        return "no required secret is missing";
       },
     },
     deploy("foundation"),

@@ -43,13 +43,13 @@ export async function initializeHcp({
   if (poolId === undefined)
     throw new Error(
       `there is no agent pool "${agentPool}": ` +
-        `runs need an agent that is on the tailnet, since nothing of the platform is reached from anywhere else; ` +
-        `make one in the organization's settings (Agents), start an agent with its token on the tailnet, ` +
-        `and name it by --agent-pool`,
+        `runs need an agent that is on the tailnet, because the platform is reachable only from there; ` +
+        `create one in the organization's settings (Agents), start an agent with its token on the tailnet, ` +
+        `and pass it with --agent-pool`,
     );
   const projectId =
     (await client.project(project)) ??
-    (await change(`project ${project} is made`, () => client.createProject(project)));
+    (await change(`project ${project} is created`, () => client.createProject(project)));
 
   const ids = new Map<string, string>();
   const sharedByProject = new Set<string>();
@@ -57,7 +57,7 @@ export async function initializeHcp({
     const known = await client.workspace(name);
     const settings = { ...SETTINGS, "agent-pool-id": poolId };
     if (!known) {
-      const id = await change(`workspace ${name} is made`, () =>
+      const id = await change(`workspace ${name} is created`, () =>
         client.createWorkspace({ name, ...settings }, projectId!),
       );
       if (id !== undefined) ids.set(name, id);
@@ -68,7 +68,7 @@ export async function initializeHcp({
     if (known.attributes["project-remote-state"] === true) {
       if (readers.length > 0) sharedByProject.add(name);
       else
-        await change(`workspace ${name}: its state is no longer read by the whole project`, () =>
+        await change(`workspace ${name}: its state is no longer shared with the whole project`, () =>
           client.updateWorkspace(known.id, { "project-remote-state": false }, known.projectId ?? projectId!),
         );
     }
@@ -87,7 +87,7 @@ export async function initializeHcp({
     const mayRead = id === undefined ? [] : await client.stateReaders(id);
     const added = sharedByProject.has(name) ? [] : readers.filter((reader) => !mayRead.includes(ids.get(reader) ?? ""));
     if (added.length > 0)
-      await change(`workspace ${name}: its state is read by ${added.join(", ")}`, () =>
+      await change(`workspace ${name}: its state is shared with ${added.join(", ")}`, () =>
         client.addStateReaders(
           id!,
           added.map((reader) => ids.get(reader)!),
@@ -95,19 +95,19 @@ export async function initializeHcp({
       );
     const removed = mayRead.filter((reader) => !readers.includes(nameOf(reader)));
     if (removed.length > 0)
-      await change(`workspace ${name}: its state is no longer read by ${removed.map(nameOf).join(", ")}`, () =>
+      await change(`workspace ${name}: its state is no longer shared with ${removed.map(nameOf).join(", ")}`, () =>
         client.removeStateReaders(id!, removed),
       );
 
     const triggers = id === undefined ? [] : await client.triggers(id);
     for (const source of triggeredBy)
       if (!triggers.some(({ sourceId }) => sourceId === ids.get(source)))
-        await change(`workspace ${name}: each apply of ${source} starts a run of it`, () =>
+        await change(`workspace ${name}: each apply of ${source} triggers a run`, () =>
           client.createTrigger(id!, ids.get(source)!),
         );
     for (const { id: trigger, sourceId } of triggers)
       if (!triggeredBy.includes(nameOf(sourceId)))
-        await change(`workspace ${name}: an apply of ${nameOf(sourceId)} starts no run of it any more`, () =>
+        await change(`workspace ${name}: an apply of ${nameOf(sourceId)} no longer triggers a run`, () =>
           client.removeTrigger(trigger),
         );
 
@@ -116,7 +116,7 @@ export async function initializeHcp({
       const value = variable.from.map((from) => variables[from]?.trim()).find(Boolean);
       if (value === undefined) missing.push({ workspace: name, variable });
       else
-        await change(`workspace ${name}: ${variable.key} is given (${variable.purpose})`, () =>
+        await change(`workspace ${name}: ${variable.key} is set (${variable.purpose})`, () =>
           client.createVariable(id!, variable.key, value, variable.purpose),
         );
     }

@@ -52,15 +52,15 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
       await client.writeState(id, text, state).catch((error: unknown) => {
         if (!(error instanceof HcpError) || error.status !== 409) throw error;
         throw new Error(
-          `${stack} was not moved: ${error.message}\nFix: wait until what holds workspace ${workspace} has ended, or unlock it in HCP Terraform, and run this again`,
+          `${stack} was not moved: ${error.message}\nFix: wait until the lock on workspace ${workspace} is released, or unlock it in HCP Terraform, and run this again`,
           { cause: error },
         );
       });
       const now = readState(await client.state(id));
       if (!now || now.lineage !== state.lineage || !sameContent(now, state))
         throw new Error(
-          `workspace ${workspace} does not give back the state that it was given; ${file} stays the one to trust.\n` +
-            `Fix: look at the workspace's states in HCP Terraform, and run this again`,
+          `workspace ${workspace} did not return the uploaded state; ${file} remains authoritative.\n` +
+            `Fix: check the workspace's states in HCP Terraform, and run this again`,
         );
     }
     renameSync(file, file + MOVED);
@@ -79,12 +79,12 @@ async function look(
   const state = readState(text);
   if (!state)
     throw new UserError(
-      `${file} is no state that Terraform 1 writes.\n  Fix: put the backup beside it in its place, or take the file away`,
+      `${file} is not a Terraform 1.x state file.\n  Fix: replace it with its .backup file, or remove it`,
     );
   const lock = join(dirname(file), `.${basename(file)}.lock.info`);
   if (existsSync(lock))
     throw new UserError(
-      `${file} is locked: Terraform may be deploying with it.\n  Fix: wait until it has ended; where none runs, rm ${lock}`,
+      `${file} is locked: Terraform may be deploying with it.\n  Fix: wait for it to finish; if Terraform is not running, rm ${lock}`,
     );
   const id = (await client.workspace(workspace))?.id;
   if (id === undefined) throw new UserError(`there is no workspace ${workspace}.\n  Fix: ${init}`);
@@ -108,15 +108,15 @@ function compared(
   init: string,
 ): string | undefined {
   // Terraform's own migration begins a new lineage.
-  if (current && sameContent(state, current)) return `workspace ${workspace} has it already`;
+  if (current && sameContent(state, current)) return `workspace ${workspace} already has this state`;
   if (current?.lineage !== state.lineage || current.serial === state.serial)
     throw new UserError(
-      `workspace ${workspace} has another state than ${file}, and neither is taken for the other's.\n` +
-        `  Fix: where the workspace's is right, mv ${file} ${file}${MOVED}; ` +
-        `where the file's is, delete the workspace in HCP Terraform, make it anew (${init}), and run this again`,
+      `workspace ${workspace} holds a different state from ${file}, so neither was overwritten.\n` +
+        `  Fix: if the workspace's state is correct, mv ${file} ${file}${MOVED}; ` +
+        `if the file is correct, delete the workspace in HCP Terraform, recreate it (${init}), and run this again`,
     );
   return current.serial > state.serial
-    ? `workspace ${workspace} has a newer one already (serial ${current.serial}, the file's is ${state.serial})`
+    ? `workspace ${workspace} already has a newer state (serial ${current.serial}, the file's is ${state.serial})`
     : undefined;
 }
 

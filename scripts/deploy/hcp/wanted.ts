@@ -83,7 +83,7 @@ function variablesOf(env: Environment, stack: StackId): WantedVariable[] {
   switch (stack) {
     case "foundation":
       return [
-        ...(env.vultr.enabled ? [one("VULTR_API_KEY", "makes the witness")] : []),
+        ...(env.vultr.enabled ? [one("VULTR_API_KEY", "creates the witness")] : []),
         ...(env.tailnet.enabled
           ? [
               one("TAILSCALE_OAUTH_CLIENT_ID", "writes the tailnet policy"),

@@ -10,6 +10,6 @@ export function requirePlatform(image: string, platforms: Iterable<string> | und
     { image, found, wanted },
     `${image} is for ${found.join(", ") || "no known platform"}, and the nodes are ${wanted}\n` +
       `Its containers would fail with "exec format error". Nothing was pinned.\n` +
-      `Fix: use an image for ${wanted}; gvfx images build makes the app's images for that platform on any machine`,
+      `Fix: use an image for ${wanted}; gvfx images build builds the app's images for that platform on any machine`,
   );
 }

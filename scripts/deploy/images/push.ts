@@ -41,7 +41,7 @@ export async function pushImage(
   const own = await repoDigests(engine, reference, repository);
   if (own === undefined)
     throw new Error(
-      `${reference} is not in this machine's engine; build it first: gvfx images build --source <checkout>`,
+      `${reference} is not in the local Docker daemon; build it first: gvfx images build --source <checkout>`,
     );
   // Before the push, which would use up the tag. The containerd image store may name no platform, so the registry is checked too.
   const local = (
@@ -55,13 +55,13 @@ export async function pushImage(
   const there = await client.digest(home.repository, tag);
   if (there !== undefined) {
     if (own.includes(there)) {
-      say(`${reference}: there already`);
+      say(`${reference}: already in the registry`);
       return lockEntry(there);
     }
     throw new ProblemError(
       "tag-of-another-image",
       { repository, tag },
-      `${reference} is another image in the registry (${there.slice(0, 19)}…). ` +
+      `${reference} is a different image in the registry (${there.slice(0, 19)}…). ` +
         `A tag is never moved, because jobs that use it would change unnoticed. ` +
         `Build from a new commit, or pin the registry's image: gvfx images resolve <role>=${tag}`,
     );
@@ -107,7 +107,7 @@ async function pushed4times(
           `${why}${/denied|unauthorized|authentication required/i.test(why) ? `; log in: docker login ${homeOf(reference).host}` : `, ${TRIES} times`}`,
       );
     const pause = FIRST_PAUSE_MS * 2 ** (tries - 1);
-    say(`${reference}: ${why}; again in ${pause / 1_000} s (layers that are there are not sent again)`);
+    say(`${reference}: ${why}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
     await wait(pause);
   }
 }

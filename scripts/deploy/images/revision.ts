@@ -10,7 +10,7 @@ export const git: Git = (folder, args) => {
   const { error, status, stdout } = spawnSync("git", ["-C", folder, ...args], { encoding: "utf8" });
   if (error)
     throw new Error(
-      `git, which tells what an image is built from, ` +
+      `git, which identifies an image's source revision, ` +
         `${(error as NodeJS.ErrnoException).code === "ENOENT" ? "is not installed, or not on PATH; install it" : `did not start: ${error.message}`}`,
     );
   return status === 0 ? stdout.trim() : undefined;
@@ -29,7 +29,7 @@ export function revisionTag(
     throw new ProblemError(
       "no-checkout",
       { folder },
-      `${folder} is no checkout of the app: git knows no commit there; clone the app, and name its folder by --source`,
+      `${folder} is not a checkout of the app: git finds no commit there; clone the app, and pass its folder with --source`,
     );
   const changes = (ask(folder, ["status", "--porcelain"]) ?? "").split("\n").filter(Boolean);
   if (changes.length === 0) return head;
@@ -37,8 +37,8 @@ export function revisionTag(
     throw new ProblemError(
       "uncommitted",
       { folder, changes },
-      `${folder} has ${pluralize(changes.length, "change")} that no commit has, ` +
-        `the first ${changes[0].trim()}: nobody could tell later what is in the image; commit them, or say --allow-dirty`,
+      `${folder} has ${pluralize(changes.length, "uncommitted change")}, ` +
+        `starting with ${changes[0].trim()}: the image could not be traced to a commit; commit them, or pass --allow-dirty`,
     );
   return `${head}-dirty-${now.toISOString().replace(/\D/g, "").slice(0, 14)}`;
 }

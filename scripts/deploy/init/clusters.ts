@@ -77,7 +77,7 @@ export function consulNotes(nodes: readonly FoundNode[], agents: readonly Consul
         ];
       return found === own
         ? []
-        : [`Consul's node name "${found}" is no DNS label; its node_name must become "${own}".`];
+        : [`Consul's node name "${found}" is not a DNS label; its node_name must become "${own}".`];
     }),
   ];
 }

@@ -189,7 +189,7 @@ async function discoverNomad(
 ): Promise<EnvironmentFile["nomad"]> {
   const found = findNomad(nodes, tailnet);
   if (!found) {
-    say("Nomad: none runs; foundation installs it");
+    say("Nomad: not running; foundation installs it");
     return undefined;
   }
   const { region, datacenter, dataDir, clients, unmatched } = found;
@@ -225,7 +225,7 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
   const checkout = parseCheckout(await onLegacy(checkoutScript(folder.replace(/^~\//, ""))));
   if (!checkout)
     throw new UserError(
-      `${folder} on ${target.name} is no checkout of the app, or cannot be read over SSH.\n` +
+      `${folder} on ${target.name} is not a checkout of the app, or cannot be read over SSH.\n` +
         "Fix: correct --legacy-checkout. On macOS, Desktop, Documents and Downloads need Remote Login's full disk access",
     );
   say(`Legacy: ${checkout.folder} on ${target.name}`);
@@ -247,7 +247,7 @@ async function discoverVersions(
     const set = (field: string): string | undefined => findOverride(overrides, ["versions", id, field]);
     const version = set("version") ?? found;
     const url = set("url") ?? releaseUrl(id, version, architecture, releases);
-    if (!URL.canParse(url)) throw new UserError(`"${url}" is no URL.\nFix: correct --set versions.${id}.url`);
+    if (!URL.canParse(url)) throw new UserError(`"${url}" is not a URL.\nFix: correct --set versions.${id}.url`);
     const sha256 = set("sha256") ?? (await readChecksum(download, id, version, url));
     return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
   };

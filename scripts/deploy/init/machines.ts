@@ -29,7 +29,9 @@ export async function chooseMachines(
   const parse = (text: string): { device: Device; user?: string; port?: string } => {
     const [, user, name, number] = /^(?:([^@\s]+)@)?([^@:]+)(?::(\d+))?$/.exec(text) ?? [];
     if (!name)
-      throw new UserError(`"${text}" is no machine.\nFix: write [user@]name[:port], with its tailnet name or address`);
+      throw new UserError(
+        `"${text}" is not a valid machine.\nFix: write [user@]name[:port], with its tailnet name or address`,
+      );
     return { device: findDevice(tailnet, name), user, port: number };
   };
   const chosen = parseList(await interview.ask("nodes")).map(parse);

@@ -24,7 +24,7 @@ export function mergeDiffs(diffs: readonly Diff[], { environment, expected, abse
   const other = diffs.find((diff) => diff.environment !== environment);
   if (other)
     throw new Error(
-      `a diff is of ${other.environment}, and the comment of ${environment}: each environment has a comment of its own`,
+      `a diff is for ${other.environment}, but the comment is for ${environment}: each environment has a comment of its own`,
     );
   const broken = diffs.find(({ guardrails }) => "broken" in guardrails);
   const told = new Map(diffs.flatMap(({ stacks }) => stacks.map((stack) => [stack.stack, stack] as const)));

@@ -28,17 +28,17 @@ function textsIn(folder: string, others: readonly Backend[]): Map<string, string
   if (missing.length === files.length) throw new Error(`${folder} holds no synthesized stacks; ${fix}`);
   if (missing.length > 0)
     throw new Error(
-      `${folder} holds a part of its stacks, without ${listed(missing)}: its synth was refused or interrupted; ${fix}`,
+      `${folder} holds only some of its stacks and lacks ${listed(missing)}: its synth was refused or interrupted; ${fix}`,
     );
   return new Map(
     files.map(({ stack, file }) => {
       const text = parseJson(readFileSync(file, "utf8"));
-      if (!isRecord(text)) throw new Error(`${file} is no synthesized stack; ${fix}`);
+      if (!isRecord(text)) throw new Error(`${file} is not a synthesized stack; ${fix}`);
       const { backend, cloud } = isRecord(text.terraform) ? text.terraform : {};
       const state = isRecord(backend) ? { type: "local", config: backend.local } : { type: "cloud", config: cloud };
       if (isStateOfAny(state, stack, others))
         throw new Error(
-          `${folder} holds the stacks of another environment, and all would look touched; ${fix}, and with the same GVFX_ENV`,
+          `${folder} holds the stacks of another environment, so all would appear changed; ${fix}, and with the same GVFX_ENV`,
         );
       return [stack, JSON.stringify(text, withoutNotes)];
     }),

@@ -42,7 +42,7 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
     copyFileSync(path, former, constants.COPYFILE_EXCL);
     chmodSync(former, 0o600);
     writePrivately(path, content);
-    return `replaced   ${path} (${found.differs}); the former is ${former}`;
+    return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
   });
 }
 

@@ -24,7 +24,7 @@ export async function writeCaFile(
   const pem = (await deployer.outputs("foundation"))["nomad-ca"];
   if (pem === undefined)
     throw new Error(
-      `foundation has no output nomad-ca, and nothing was written; deploy it first: ${gvfxFor(name)} deploy foundation`,
+      `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxFor(name)} deploy foundation`,
     );
   if (existsSync(authorityFile) && pemOf(readText(authorityFile)) === pemOf(pem)) return false;
   writeAtomically(authorityFile, pem);

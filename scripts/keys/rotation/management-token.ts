@@ -35,7 +35,7 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
   const before = (await deployer.outputs("foundation"))[OUTPUT];
   if (before === undefined)
     throw new Error(
-      `foundation has no management token, and nothing was done; deploy it first: ${deployer.gvfx} deploy foundation`,
+      `foundation has no management token, so nothing was done. Deploy it first: ${deployer.gvfx} deploy foundation`,
     );
 
   return [
@@ -45,7 +45,7 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
   ];
 
   async function writeGeneration(): Promise<void> {
-    if (await wasInterrupted(deployer)) return say(`goes on with generation ${file.read().managementToken}`);
+    if (await wasInterrupted(deployer)) return say(`resuming with generation ${file.read().managementToken}`);
     await requireDeployed(deployer, "foundation");
     const rotation: Rotation = file.read();
     file.write({ ...rotation, managementToken: rotation.managementToken + 1 });
@@ -65,7 +65,7 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
     } finally {
       await world.close();
     }
-    say("Nomad takes the new management token");
+    say("Nomad accepts the new management token");
   }
 
   async function revokeOld(): Promise<void> {
@@ -74,12 +74,12 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
     const removed = await world.removeOthers(after);
     if (after !== before && (await world.manages(before)))
       throw new Error(
-        "the new management token works, and the old one does too, which nothing here has made: remove it by hand (nomad acl token list; nomad acl token delete <accessor>)",
+        "the new management token works, but so does the old one, which the platform did not create: delete it manually (nomad acl token list; nomad acl token delete <accessor>)",
       );
     say(
       `${removed} old management token${removed === 1 ? "" : "s"} removed; ` +
-        `the new one, NOMAD_TOKEN of the person who deploys cutover, ` +
-        `in HCP Terraform a variable of its workspace: ${deployer.commandIn("foundation")} output -raw ${OUTPUT}`,
+        `the new one is the NOMAD_TOKEN for deploying cutover ` +
+        `(in HCP Terraform, a workspace variable): ${deployer.commandIn("foundation")} output -raw ${OUTPUT}`,
     );
   }
 }

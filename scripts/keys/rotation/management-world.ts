@@ -28,14 +28,14 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
       // Its answer is a token: it is not repeated, and removed with the others when the rotation is done.
       if (status === 200)
         throw new Error(
-          "Nomad's ACLs could be turned on anew by anybody who reaches its API, " +
-            "since an earlier rotation was ended by force: a management token was made that nobody keeps. " +
-            "Run the same command again, which closes this first and removes that token",
+          "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
+            "because an earlier rotation was killed: a management token was created but not stored. " +
+            "Fix: run the same command again, which first closes the bootstrap and deletes that token",
         );
       const index = /reset index: (\d+)/.exec(text)?.[1];
       if (index === undefined)
         throw new Error(
-          `Nomad did not say by which index its ACLs can be turned on anew (it answered: ${text.trim().slice(0, 120)}); see that it has a leader: gvfx doctor`,
+          `Nomad did not report its ACL bootstrap reset index (it responded: ${text.trim().slice(0, 120)}); check that it has a leader: gvfx doctor`,
         );
       return Number(index);
     },
@@ -47,7 +47,7 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
         const next = servers.find(({ name }) => appNodes.includes(name));
         if (!next)
           throw new Error(
-            "none of the servers is an app node, so the leader could not be told to take another management token; nothing was done",
+            "none of the servers is an app node, so the ACL bootstrap cannot be reset on the leader; nothing was done",
           );
         await nomad.transferLeadership(next.id);
       }
@@ -61,8 +61,8 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
       if (left.length > 0)
         throw new Error(
           `${file} could not be removed on ${left.join(", ")}: ` +
-            `with it anybody who reaches Nomad's API may make a management token, while the index in it is the newest; ` +
-            `remove it by hand, as root`,
+            `while its reset index is current, anyone who can reach Nomad's API can create a management token; ` +
+            `remove it manually, as root`,
         );
     },
     removeOthers: async (token) => new NomadAcl(await endpoint(token)).deleteOtherBootstrapTokens(),

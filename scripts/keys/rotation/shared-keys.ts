@@ -24,9 +24,9 @@ export interface SharedKeysOptions {
 }
 
 const DONE: Readonly<Record<Step, string>> = {
-  accept: "every node accepts the next one beside the one that is used",
-  use: "every node uses the next one, and accepts the one before",
-  retire: "the one before is gone",
+  accept: "every node accepts both the current and the new one",
+  use: "every node uses the new one and still accepts the old one",
+  retire: "the old one is removed",
 };
 
 /**
@@ -42,7 +42,7 @@ export async function planSharedKeys(
   const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
     throw new Error(
-      `a rotation of ${others.map(nameOf).join(" and ")} is under way (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(nameOf).join(" ")}`,
+      `a rotation of ${others.map(nameOf).join(" and ")} is in progress (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(nameOf).join(" ")}`,
     );
 
   const rotating = inProgress.length > 0 ? inProgress : keys;
@@ -53,7 +53,7 @@ export async function planSharedKeys(
     await requireDeployed(deployer, "foundation");
     return planDeploys(rotating);
   }
-  say(`goes on with ${inProgress.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
+  say(`resuming ${inProgress.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
   // The step that was written last may not be deployed, or only in part.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
@@ -76,7 +76,7 @@ export async function planSharedKeys(
   async function verify(): Promise<void> {
     if (await deployer.hasChanges("foundation"))
       throw new Error(
-        `the rotation is done, but another deploy would still change foundation; see what: ${deployer.gvfx} diff foundation`,
+        `the rotation is done, but another deploy would still change foundation; review the changes: ${deployer.gvfx} diff foundation`,
       );
   }
 
@@ -97,8 +97,8 @@ export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "g
     throw new Error(
       `${stack} has changes that are not deployed. ` +
         `The rotation would deploy them too, so nothing was done. ` +
-        `Look at them, and deploy them first: ${deployer.gvfx} diff ${stack}; ${deployer.gvfx} deploy ${stack}. ` +
-        `If a rotation was interrupted in its last deploy, they are the rest of it: deploy them, and do not repeat the rotation`,
+        `Review and deploy them first: ${deployer.gvfx} diff ${stack}; ${deployer.gvfx} deploy ${stack}. ` +
+        `If a rotation was interrupted in its last deploy, these changes complete it: deploy them, and do not repeat the rotation`,
     );
 }
 

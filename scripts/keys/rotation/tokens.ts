@@ -23,7 +23,7 @@ export const HOLDERS = {
     then: given(
       "foundation",
       "deployer-token",
-      "the person who deploys data-plane and app, as NOMAD_TOKEN, in HCP Terraform a variable of their workspaces",
+      "the person who deploys data-plane and app, as NOMAD_TOKEN (in HCP Terraform, a variable of both workspaces)",
     ),
   },
   operator: {
@@ -34,7 +34,7 @@ export const HOLDERS = {
   reader: {
     stack: "foundation",
     paths: /\/access\/token-reader$/,
-    then: given("foundation", "reader-token", "anyone who looks and plans, as NOMAD_TOKEN"),
+    then: given("foundation", "reader-token", "anyone who needs read-only access or runs plans, as NOMAD_TOKEN"),
   },
   guardian: {
     stack: "foundation",
@@ -42,13 +42,13 @@ export const HOLDERS = {
     then: given(
       "foundation",
       "guardian-token",
-      "a guardian that runs outside the cluster; the job has an identity of its own",
+      "a guardian that runs outside the cluster; the job uses its workload identity",
     ),
   },
   "consul-agents": {
     stack: "foundation",
     paths: /\/consul-agents\/.+-token$/,
-    then: () => "Nobody has to be given them: every node has its new ones",
+    then: () => "Every node already has its new tokens",
   },
   "cutover-operator": {
     stack: "cutover",
@@ -85,8 +85,8 @@ export async function planTokens(
 ): Promise<Steps> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
-      "legacy's worker holds the lease with this very token: it would end within the lease's time, and nothing was done. " +
-        "Give the worker to Nomad first (gvfx lease give nomad), or stop it in a quiet moment",
+      "the legacy worker holds the lease with this token and would stop within the lease's TTL, so nothing was done. " +
+        "Hand the worker over to Nomad first (gvfx lease give nomad), or stop it while it is idle",
     );
   await deployer.synthesize();
   const holders = names.map((name) => ({
@@ -97,8 +97,8 @@ export async function planTokens(
   const none = holders.filter(({ addresses }) => addresses.length === 0);
   if (none.length > 0)
     throw new Error(
-      `no token of ${none.map(({ name }) => name).join(", ")} is made in this environment, ` +
-        `and nothing was done${none.some(({ name }) => name === "legacy-lease") ? ": legacy is retired" : ""}`,
+      `no token for ${none.map(({ name }) => name).join(", ")} exists in this environment, ` +
+        `so nothing was done${none.some(({ name }) => name === "legacy-lease") ? ": legacy is retired" : ""}`,
     );
   const stacks = [...new Set(holders.map(({ stack }) => stack))];
   for (const stack of stacks) await requireDeployed(deployer, stack);
@@ -109,7 +109,7 @@ export async function planTokens(
       await deployer.apply(stack, { replace: own.flatMap(({ addresses }) => addresses) });
       for (const { name, addresses, then } of own)
         say(
-          `${name}: ${addresses.length === 1 ? "another token, and the old one is" : `${addresses.length} other tokens, and the old ones are`} void. ${then(deployer)}`,
+          `${name}: ${addresses.length === 1 ? "new token created; the old one is" : `${addresses.length} new tokens created; the old ones are`} revoked. ${then(deployer)}`,
         );
     },
   }));
@@ -122,7 +122,7 @@ export async function planCertificates({ deployer, say }: Pick<TokenOptions, "de
   const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));
   const run = async (): Promise<void> => {
     await deployer.apply("foundation", { replace: keys });
-    say(`${keys.length} nodes have a new key and certificate, one after the other`);
+    say(`${keys.length} nodes received a new key and certificate, one at a time`);
   };
   return [{ title: "replace the certificates", run }];
 }

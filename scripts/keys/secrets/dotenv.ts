@@ -75,36 +75,36 @@ export function secretsIn(
   const named = (unsound: (one: Assignment) => boolean): string[] => [
     ...new Set(ours.filter((one) => taken.has(one.key) && unsound(one)).map(({ key }) => key)),
   ];
-  const instead = (field: string): string => `or leave it out here and give it by: gvfx secrets put ${field} --file -`;
+  const instead = (field: string): string => `or omit it here and run: gvfx secrets put ${field} --file -`;
   const foreign = named(({ written }) => FOREIGN.test(written));
   if (foreign.length > 0)
     throw new Error(
-      `${foreign.join(", ")} in ${file}: in it is a character that is hardly part of a secret: ` +
-        `one that was not read (the file is neither UTF-8 nor UTF-16), one that nobody sees, or a word processor's quote; nothing was done. ` +
-        `Save the file as UTF-8 and type the value anew, ${instead(foreign[0])}`,
+      `${foreign.join(", ")} in ${file}: the value contains a character that is unlikely in a secret: ` +
+        `an undecodable one (the file is neither UTF-8 nor UTF-16), an invisible one, or a typographic quote; nothing was done. ` +
+        `Save the file as UTF-8 and retype the value, ${instead(foreign[0])}`,
     );
   const doubtful = named(({ written }) => !isPlain(written));
   if (doubtful.length > 0)
     throw new Error(
       `${doubtful.join(", ")} in ${file}: ` +
-        `with a space, #, $, a quote or a backslash in it, programs read such a line differently, ` +
-        `and a wrong value would be seen by nobody; nothing was done. ` +
-        `Put the value between single quotes, ${instead(doubtful[0])}`,
+        `dotenv parsers disagree on a value with a space, #, $, a quote or a backslash, ` +
+        `and a wrong value would go unnoticed; nothing was done. ` +
+        `Put the value in single quotes, ${instead(doubtful[0])}`,
     );
   const cut = named(({ lines: [, last] }) => strays.includes(last + 1));
   if (cut.length > 0)
     throw new Error(
       `${cut.join(", ")} in ${file}: the line below has no KEY=, so it may be the rest of the value, ` +
-        `and half a secret would be seen by nobody; nothing was done. ` +
-        `Put the value on one line, or # before the other, ${instead(cut[0])}`,
+        `and a truncated secret would go unnoticed; nothing was done. ` +
+        `Put the value on one line, or comment out the other line, ${instead(cut[0])}`,
     );
   if (strays.length > 0)
-    say(`passed over in ${file}, not being KEY=value: line${strays.length === 1 ? "" : "s"} ${strays.join(", ")}`);
+    say(`skipped in ${file} (not KEY=value): line${strays.length === 1 ? "" : "s"} ${strays.join(", ")}`);
   for (const key of new Set(ours.map((one) => one.key))) {
     const all = ours.filter((one) => one.key === key);
     if (new Set(all.map(({ value }) => value)).size > 1)
       say(
-        `${key} is set ${all.length} times in ${file}, in lines ${all.map(({ lines: [line] }) => line).join(", ")}; the last one counts`,
+        `${key} is set ${all.length} times in ${file}, in lines ${all.map(({ lines: [line] }) => line).join(", ")}; the last one is used`,
       );
   }
   return taken;
@@ -121,7 +121,7 @@ export function mustLack({ assignments, strays }: Dotenv, file: string, field: s
       : undefined;
   if (where === undefined) return;
   throw new Error(
-    `${field} is not in ${file}, but ${where}: if that is it, another would be made, ` +
+    `${field} is not in ${file}, but ${where}: if that is this secret, a new one would be generated, ` +
       `and callers with the old one would be refused; ` +
       `nothing was done.\nFix: write ${field}=<value> there, or put # before the line if it is something else`,
   );

@@ -140,6 +140,6 @@ function keptBeside({ field }: Secret, at: AtPath): (readonly [string, string])[
 function requireReadable(env: Environment, path: string, at: AtPath): StoredSecret | undefined {
   if (at !== "unreadable") return at;
   throw new Error(
-    `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, whose other fields would be lost by a write; use one that may read, create and update it`,
+    `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, so a write would lose its other fields; use a token that may read, create and update it`,
   );
 }

@@ -46,10 +46,10 @@ export class GivenValues {
 
   /** By the one way that was named, or else by a person. @throws Error when it would be empty */
   async value(field: string, { file, fromVault, from }: Ways = {}): Promise<string> {
-    if (file !== undefined && fromVault !== undefined) throw new Error("--file and --from-vault exclude each other");
+    if (file !== undefined && fromVault !== undefined) throw new Error("--file cannot be used with --from-vault");
     if ((fromVault === undefined) !== (from === undefined))
       throw new Error(
-        "--from-vault and --from belong together: which Vault, and where in it, for example --from-vault https://vault.example.com --from secret/goldviewfx#BINGX_API_KEY",
+        "--from-vault and --from must be used together, for example --from-vault https://vault.example.com --from secret/goldviewfx#BINGX_API_KEY",
       );
     const text =
       file !== undefined
@@ -64,7 +64,7 @@ export class GivenValues {
   private async askedFor(field: string): Promise<string> {
     if (!this.prompt)
       throw new Error(
-        `there is no terminal to ask for ${field}; give it by --file - (standard input), or another way that --help names`,
+        `there is no terminal to prompt for ${field}; pass it with --file - (standard input), or see --help`,
       );
     return this.prompt(`${field}:`);
   }
@@ -73,7 +73,7 @@ export class GivenValues {
     const match = /^\/?([^/#]+\/[^#]+)(?:#(.+))?$/.exec(place);
     if (!match)
       throw new Error(
-        `"${place}" is no place in a Vault; write <mount>/<path>#<field>, for example secret/goldviewfx#${field}`,
+        `"${place}" is not a Vault location; use <mount>/<path>#<field>, for example secret/goldviewfx#${field}`,
       );
     const [, path, name = field] = match;
     const value = (await this.otherVault(address).readFields(path))?.[name];
@@ -89,7 +89,8 @@ export function nameOfFile(path: string): string {
 
 function sourceVault(address: string, variables: Variables, readFile: (path: string) => string): VaultClient {
   const [token, ca] = [variables.SOURCE_VAULT_TOKEN?.trim(), variables.SOURCE_VAULT_CACERT?.trim()];
-  if (!token) throw new Error(`SOURCE_VAULT_TOKEN is not set: a token of ${address} that may read the secret`);
+  if (!token)
+    throw new Error(`SOURCE_VAULT_TOKEN is not set: it must be a token for ${address} that may read the secret`);
   return new VaultClient(
     address,
     { ca: ca ? readFile(ca) : undefined },

@@ -43,7 +43,7 @@ export function askFrom({ file, values, dotenv, prompt }: SecretInput): Ask {
     if (values.has(field)) return values.get(field);
     if (dotenv && origin === "generated" && isGivenByFile(secret)) mustLack(dotenv, file, field);
     if (!prompt || !required || origin === "generated") return undefined;
-    return (await prompt(`${field} (${purpose}), or nothing to leave it out:`)).trim() || undefined;
+    return (await prompt(`${field} (${purpose}), or Enter to skip:`)).trim() || undefined;
   };
 }
 
@@ -62,8 +62,8 @@ export async function initSecrets(
   if (others.length > 0) log(`written: ${others.join(", ")}`);
   const kept = fieldsInFile.filter((field) => !written.includes(field));
   if (kept.length > 0)
-    log(`not written, since they are in ${name} already, or this token may not look: ${kept.join(", ")}`);
-  if (emptyPaths.length > 0) log(`made empty, so no job waits for them: ${emptyPaths.join(", ")}`);
+    log(`not written, because they are already in ${name} or this token may not read them: ${kept.join(", ")}`);
+  if (emptyPaths.length > 0) log(`created empty, so that no job waits for them: ${emptyPaths.join(", ")}`);
   if (written.includes("BACKUP_KEY"))
     log(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +

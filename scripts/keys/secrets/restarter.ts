@@ -74,7 +74,7 @@ export function operatorRestarter(connection: Connection): Restarter {
       );
       if (status !== "complete")
         throw new Error(
-          `${job} ${status === "failed" ? "failed" : `did not end within ${RUN_WITHIN}`} (${run}). ` +
+          `${job} ${status === "failed" ? "failed" : `did not finish within ${RUN_WITHIN}`} (${run}). ` +
             `Its log: ${commandHints(connection.env).log(job)}; to run it again: nomad job periodic force ${job}`,
         );
     },

@@ -98,13 +98,12 @@ export interface Rotated {
 export function rotatable(fields: readonly string[]): readonly Secret[] {
   const problems = fields.flatMap((field) => {
     const secret = SECRETS.find((one) => one.field === field);
-    if (!secret)
-      return [`${field} is no secret of the platform; there are ${SECRETS.map((one) => one.field).join(", ")}`];
+    if (!secret) return [`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`];
     if (secret.origin === "derived")
       return [
-        `${field} follows from others: rotate ${field === "TIMESCALE_URL" ? "APP_DB_PASSWORD" : "INSTANCE_SECRET"}, and it follows`,
+        `${field} is derived from other secrets: rotate ${field === "TIMESCALE_URL" ? "APP_DB_PASSWORD" : "INSTANCE_SECRET"} instead`,
       ];
-    if (Object.hasOwn(NAMES, field)) return [`${field} is a name, and no secret: rotate ${NAMES[field]}`];
+    if (Object.hasOwn(NAMES, field)) return [`${field} is a name, not a secret: rotate ${NAMES[field]}`];
     return [];
   });
   if (problems.length > 0)
@@ -133,7 +132,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
   const runBackup = async (): Promise<void> => {
     backupPending = false;
     readers = readers.filter((job) => job !== JOBS.backup);
-    say(`${JOBS.backup}: runs now, and changes the key of its repositories`);
+    say(`${JOBS.backup}: running now to change the key of its repositories`);
     await restarter.runNow(JOBS.backup);
   };
   const steps: Steps = [
@@ -146,7 +145,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
   ];
   const restarted = await restart.run(steps).catch((error: Error) => {
     if (backupPending)
-      error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; now: nomad job periodic force ${JOBS.backup}`;
+      error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; to run it now: nomad job periodic force ${JOBS.backup}`;
     throw error;
   });
   return { written, restarted, scheduled: SCHEDULED.filter((job) => readers.includes(job)) };
@@ -162,7 +161,7 @@ async function prepareValues(
   const absent = secrets.filter((secret) => state.secrets.find((one) => one.secret === secret)!.state !== "present");
   if (absent.length > 0)
     throw new Error(
-      `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not to be read, ` +
+      `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not readable, ` +
         `so there is nothing to rotate, and nothing was done: gvfx secrets check`,
     );
   const following = SECRETS.filter(
@@ -193,11 +192,11 @@ async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): P
   for (const job of jobs.filter((one) => SCHEDULED.includes(one)))
     if (await restarter.underWay(job))
       throw new Error(
-        `a run of ${job} is under way, and its secrets would change in the middle of it; nothing was done. Wait for its end: nomad job status ${job}`,
+        `a run of ${job} is in progress, and its secrets would change mid-run; nothing was done. Wait for it to finish: nomad job status ${job}`,
       );
   if (unhealthy.length > 0)
     throw new Error(
-      `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} not well, and a restart could take the last good copy; nothing was done. See why: gvfx why ${unhealthy[0]}`,
+      `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} unhealthy, and a restart could stop the last healthy replica; nothing was done. See why: gvfx why ${unhealthy[0]}`,
     );
 }
 
@@ -231,7 +230,7 @@ class RollingRestart {
     const { restarter, say } = this.options;
     for (const job of ORDER.filter((one) => jobs.includes(one))) {
       const copies = await restarter.copies(job);
-      if (copies.length === 0) say(`${job}: does not run, and reads the new value when it starts`);
+      if (copies.length === 0) say(`${job}: not running; it reads the new value when it starts`);
       for (const [index, { id }] of copies.filter((copy) => copy.id !== "").entries())
         this.replicas.push({ job, id, round: index + 1, count: copies.length });
     }
@@ -246,7 +245,7 @@ class RollingRestart {
         const took = await (isWorker
           ? handOverWorker(id, count, restarter)
           : replaceReplica(job, id, count, restarter));
-        const which = count > 1 ? `copy ${round} of ${count} ` : "";
+        const which = count > 1 ? `replica ${round} of ${count} ` : "";
         say(`${job}: ${which}${isWorker ? "handed over" : "restarted"} (${(took / 1_000).toFixed(1)} s)`);
       },
     }));
@@ -269,9 +268,9 @@ class RollingRestart {
     if (index < 0) return;
     const left = listJobs(this.replicas.slice(index));
     const interrupted = error instanceof Interrupted;
-    const advice = interrupted ? "Go on" : `See why: gvfx why ${this.replicas[index].job}; then go on`;
+    const advice = interrupted ? "Resume" : `See why: gvfx why ${this.replicas[index].job}; then resume`;
     throw new (interrupted ? Interrupted : Error)(
-      `${error.message}\nThe new values are stored. Not yet restarted with them, or not all of their copies: ${left.join(", ")}. ` +
+      `${error.message}\nThe new values are stored. Not yet fully restarted: ${left.join(", ")}. ` +
         `${advice}: gvfx secrets restart ${left.join(" ")}`,
       { cause: error },
     );
@@ -281,7 +280,7 @@ class RollingRestart {
 async function replaceReplica(job: JobName, id: string, count: number, restarter: Restarter): Promise<number> {
   return actAndWait(
     restarter,
-    `${job} has had fewer good copies than before`,
+    `${job} has fewer healthy replicas than before`,
     () => restarter.stop(id),
     async () => {
       const now = await restarter.copies(job);
@@ -295,7 +294,7 @@ async function handOverWorker(id: string, count: number, restarter: Restarter): 
   const held = (await restarter.leaseHolder()) === id;
   return actAndWait(
     restarter,
-    held ? "nobody has taken the worker's lease" : `${JOBS.worker} does not run again`,
+    held ? "no worker has acquired the lease" : `${JOBS.worker} has not restarted`,
     () => restarter.stop(id),
     async () => {
       const now = await restarter.copies(JOBS.worker);
@@ -319,6 +318,6 @@ async function actAndWait(
   const began = clock.now();
   await act();
   if (!(await pollUntil(done, Boolean, { ms: HEALTHY_WITHIN_MS, everyMs: POLL_INTERVAL_MS, clock })))
-    throw new Error(`for ${HEALTHY_WITHIN_MS / 1_000} s ${problem}`);
+    throw new Error(`timed out after ${HEALTHY_WITHIN_MS / 1_000} s: ${problem}`);
   return clock.now() - began;
 }

@@ -6,8 +6,8 @@ import { needsOf, type SecretsState, type SecretState } from "./state";
 const STATES = {
   present: "there",
   missing: "missing",
-  stale: "follows from a secret that has changed since",
-  unreadable: "this token may not look",
+  stale: "derived from a secret that has since changed",
+  unreadable: "this token may not read it",
 } as const;
 
 /** 0: everything that is required is there. 1: something is not. 2: the token may not look at something, and nothing else is known to be missing. */
@@ -36,19 +36,16 @@ export function stateText(env: StoreSettings, state: SecretsState): string {
   return [
     ...needs.flatMap(({ job, lacks, without }) => [
       ...(lacks.length > 0
-        ? [
-            `  ${job === "operator" ? "an operator's commands need" : `${job} cannot do its work without`}`,
-            ...lacks.map(line),
-          ]
+        ? [`  ${job === "operator" ? "an operator's commands need" : `${job} requires`}`, ...lacks.map(line)]
         : []),
       ...(without.length > 0
-        ? [`  ${job === "operator" ? "an operator" : job} also takes, where you have them`, ...without.map(line)]
+        ? [`  ${job === "operator" ? "an operator" : job} can also use (optional)`, ...without.map(line)]
         : []),
     ]),
     ...(toCreate.length > 0
       ? [
           `  jobs wait until ${env.vault ? "Vault" : "Nomad"} has ${toCreate.length === 1 ? "this path" : "these paths"}, ` +
-            `which may be empty: ${toCreate.map((path) => secretLocation(env, path)).join(", ")}; make them: gvfx secrets init`,
+            `which may be empty: ${toCreate.map((path) => secretLocation(env, path)).join(", ")}; create them: gvfx secrets init`,
         ]
       : []),
     ...[...state.deletedPaths.keys()].map(
@@ -56,7 +53,7 @@ export function stateText(env: StoreSettings, state: SecretsState): string {
     ),
     `${there} of ${pluralize(state.secrets.length, "secret")} are in ${secretStoreName(env)}; ` +
       (exitCodeOf(state) === 0
-        ? "nothing that is required is missing"
-        : `${pluralize(lacking, "required one")} ${exitCodeOf(state) === 1 ? "missing or stale" : "not to be seen"}`),
+        ? "no required secret is missing"
+        : `${pluralize(lacking, "required secret")} ${exitCodeOf(state) === 1 ? "missing or stale" : "unreadable"}`),
   ].join("\n");
 }

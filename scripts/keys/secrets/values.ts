@@ -55,7 +55,7 @@ export function derivationOf({ field }: Pick<Secret, "field">): Derivation {
   const derivation = DERIVATIONS[field];
   if (!derivation)
     throw new Error(
-      `${field} follows from other secrets, and nothing says how: add it to scripts/keys/secrets/values.ts`,
+      `${field} is derived from other secrets, but has no derivation: add one to scripts/keys/secrets/values.ts`,
     );
   return derivation;
 }
