@@ -49,7 +49,7 @@ async function untilWell(stage: Stage): Promise<void> {
     WELL_WITHIN,
     stage,
     async () => (problems = await stage.problems()).length === 0,
-    () => `the lab is not well, so a case would show nothing: ${problems.join("; ")}; see: npm run gvfx -- lab status`,
+    () => `the lab is unhealthy, so a case would show nothing: ${problems.join("; ")}; see: npm run gvfx -- lab status`,
   );
 }
 
@@ -90,7 +90,7 @@ async function moveClocks(stage: Stage): Promise<void> {
 async function plainBeside(given: Given, stage: Stage): Promise<void> {
   const movableClock = given.movableClock === true;
   const node = stage.running("lease")[0]?.node;
-  if (!node) throw new Error("no worker with a lease is seen to run");
+  if (!node) throw new Error("no running worker with a lease was observed");
   if (await isInPlace(node, movableClock, stage)) return;
   stage.say(`the plain worker is placed on ${node}`);
   await stage.jobs.placePlain(node);

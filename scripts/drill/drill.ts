@@ -39,7 +39,7 @@ export async function runDrill(
     ({ drillCase, repetition }) =>
       !report.runs.some((run) => run.caseId === drillCase.id && run.repetition === repetition),
   );
-  if (left.length < all.length) progress.say(`${all.length - left.length} of ${all.length} runs are there already`);
+  if (left.length < all.length) progress.say(`${all.length - left.length} of ${all.length} runs are already complete`);
   for (const [index, { drillCase, repetition }] of left.entries()) {
     progress.begin(
       `${all.length - left.length + index + 1}/${all.length} ${drillCase.id} (${repetition} of ${repetitions}): ${drillCase.title}`,
@@ -74,13 +74,13 @@ function interrupted(left: readonly { readonly drillCase: DrillCase; readonly re
   return left.map(({ drillCase: { id, title }, repetition }) => ({
     caseId: id,
     title,
-    why: `repetition ${repetition}: ${INTERRUPTED}; it goes on with: npm run gvfx -- drill singleton --continue`,
+    why: `repetition ${repetition}: ${INTERRUPTED}; resume with: npm run gvfx -- drill singleton --continue`,
   }));
 }
 
 /** One line, for people. */
 export function outcome(run: CaseRun): string {
-  if (run.error !== null) return `proves nothing: ${run.error}`;
+  if (run.error !== null) return `inconclusive: ${run.error}`;
   const failed = run.expectations.filter(({ held }) => !held);
   const measured = `with the lease: ${short(run.measures.lease)}; the plain policy: ${short(run.measures.plain)}`;
   return failed.length === 0

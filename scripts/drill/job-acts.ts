@@ -41,7 +41,10 @@ export class JobActs {
       (await jobs.leased()).TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LAB_FAULT !== undefined))
     )
       await wait(Duration.seconds(1));
-    mark("seen", Date.now() < end ? "Nomad went back to the version before" : `not reverted within ${REVERTED_WITHIN}`);
+    mark(
+      "seen",
+      Date.now() < end ? "Nomad reverted to the previous version" : `not reverted within ${REVERTED_WITHIN}`,
+    );
     return {};
   }
 
@@ -104,7 +107,7 @@ export class JobActs {
       heal: async () => {
         for (const job of taken) {
           await undo(job);
-          mark("heal", `${job.ID}: one again`);
+          mark("heal", `${job.ID}: scaled back to 1`);
         }
       },
     };

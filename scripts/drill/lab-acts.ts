@@ -52,7 +52,7 @@ export class LabActs {
     const node = this.at.workerNode();
     mark("action", `${node} is drained`);
     await operator.drain(node);
-    return { heal: async () => (await operator.open(node), mark("heal", `${node} takes allocations again`)) };
+    return { heal: async () => (await operator.open(node), mark("heal", `${node} is eligible again`)) };
   }
 
   private async eachAllocation(what: string, act: (id: string) => Promise<void>, mark: Mark): Promise<Performed> {

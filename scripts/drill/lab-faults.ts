@@ -51,7 +51,7 @@ export class LabFaults {
       throw new ProblemError(
         "no-fault",
         { at: lost },
-        `${lost} leads Nomad's servers still, although it is broken: nothing was lost, and nothing is shown`,
+        `${lost} is still Nomad's leader despite the fault, so the run is inconclusive`,
       );
     mark("seen", `${leader} leads Nomad's servers`);
   }
@@ -70,14 +70,14 @@ export class LabFaults {
           throw new ProblemError(
             "no-fault",
             { at: leader.name },
-            `${leader.name} was restarted, and runs since ${before} as before: nothing was lost, and nothing is shown`,
+            `${leader.name} was restarted, but its start time is still ${before}, so the run is inconclusive`,
           );
         return mark("heal", `${leader.name} is back`);
       }
       case "kill-nomad-agent":
         return this.killUnit(node, "nomad", "Nomad agent", mark);
       case "kill-engine":
-        return this.killUnit(node, "docker", "Docker engine", mark);
+        return this.killUnit(node, "docker", "Docker daemon", mark);
       case "kill-wrapper":
         return this.killFirstProcesses(mark);
     }
@@ -103,7 +103,7 @@ export class LabFaults {
         throw new ProblemError(
           "no-fault",
           { at: node.name, process: before },
-          `${node.name}: ${title} (process ${before}) was killed with -9 and runs on`,
+          `${node.name}: ${title} (process ${before}) was killed with -9 but is still running`,
         );
     }
   }

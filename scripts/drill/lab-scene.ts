@@ -86,7 +86,7 @@ export async function openLabScene(
   const workerNode = (): Machine => {
     const [worker] = running("lease");
     const node = nodes.find(({ name }) => name === worker?.node);
-    if (!node) throw new Error("no worker with a lease is seen to run, so nothing can be done to its node");
+    if (!node) throw new Error("no running worker with a lease was observed, so its node is unknown");
     return node;
   };
   const consulLeader = async (): Promise<Machine> => {
@@ -163,8 +163,7 @@ export async function openLabScene(
     },
   };
   const opened = async (): Promise<void> => {
-    for (const name of await operator.openClosed(nodes.map((node) => node.name)))
-      say(`${name} takes allocations again`);
+    for (const name of await operator.openClosed(nodes.map((node) => node.name))) say(`${name} is eligible again`);
   };
   const close = async (): Promise<void> => {
     await reader.close();
@@ -202,7 +201,7 @@ export function published(machine: Machine, port: number): string {
   const address = publishedAddress(machine, port);
   if (!address)
     throw new Error(
-      `port ${port} of ${machine.name} is not published, so the drill cannot ask it; add it to lab.published of the environment`,
+      `port ${port} of ${machine.name} is not published, so the drill cannot query it; add it to lab.published of the environment`,
     );
   return `http://${address}`;
 }
@@ -261,7 +260,7 @@ async function seen(
     if (waited > FIRST_TICKS.seconds) {
       const [worker] = await jobs.current(JOBS.worker);
       throw new Error(
-        `no worker is seen to tick` +
+        `no worker ticks were observed` +
           (worker
             ? `, although ${JOBS.worker} runs on ${worker.node}: it may stand by without the lease, ` +
               `or its image may not be the lab's double of this version`

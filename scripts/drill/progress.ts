@@ -49,7 +49,7 @@ export function drillProgress({
   timer?.unref();
   return {
     begin: (what) => {
-      [title, last, caseBegan] = [what, "all is made as the case wants it", clock()];
+      [title, last, caseBegan] = [what, "the case is set up", clock()];
       if (terminal) live();
       else write(`${stamp()} ${what} ...`);
     },

@@ -29,7 +29,7 @@ export class ResultFolder {
       throw new ProblemError(
         "no-drill",
         { folder: parent },
-        `there is no drill in ${parent} that could go on; begin one with: npm run gvfx -- drill singleton`,
+        `there is no drill in ${parent} to resume; start one with: npm run gvfx -- drill singleton`,
       );
     return new ResultFolder(join(parent, last));
   }

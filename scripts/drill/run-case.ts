@@ -159,11 +159,11 @@ async function untilWell(scene: Scene, mark: Mark, healedAt = scene.now()): Prom
     const at = scene.now();
     since = problems.length === 0 ? (since ?? at) : undefined;
     if (since !== undefined && at - since >= STAYS_WELL.milliseconds) {
-      mark("seen", "all is well");
+      mark("seen", "the lab is healthy");
       return Math.max(0, since - healedAt);
     }
     await scene.wait(LOOK_EVERY);
   }
-  mark("seen", `not well within ${WELL_WITHIN}: ${problems.join("; ") || "it did not stay so"}`);
+  mark("seen", `not healthy within ${WELL_WITHIN}: ${problems.join("; ") || "it did not stay healthy"}`);
   return null;
 }

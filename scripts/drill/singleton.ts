@@ -79,7 +79,7 @@ async function newReport(
     settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: valuesOf(env) },
     machine: drillMachine(engineVersion),
     runs: [],
-    notRun: leftOut.map(({ id, title }) => ({ caseId: id, title, why: "left out by --skip-long: it takes minutes" })),
+    notRun: leftOut.map(({ id, title }) => ({ caseId: id, title, why: "skipped by --skip-long: it takes minutes" })),
   };
 }
 

@@ -99,7 +99,7 @@ export class TickReader {
     );
     if (late.length > 0)
       throw new Error(
-        `the ticks on ${late.join(" and ")} cannot be read, so nobody knows whether a worker ran there; see: npm run gvfx -- lab status`,
+        `the ticks on ${late.join(" and ")} cannot be read, so it is unknown whether a worker ran there; see: npm run gvfx -- lab status`,
       );
   }
 

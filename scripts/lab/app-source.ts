@@ -37,8 +37,8 @@ export function appSourceOf(variables: Readonly<Record<string, string | undefine
       throw new ProblemError(
         "convex-without-app",
         {},
-        "GVFX_LAB_CONVEX asks for the real Convex, which has no functions of its own\n" +
-          "Nothing was started.\nFix: name a checkout of the app, whose functions it runs, too: GVFX_APP_SOURCE=<checkout>",
+        "GVFX_LAB_CONVEX selects the real Convex, which has no functions of its own\n" +
+          "Nothing was started.\nFix: also name a checkout of the app to take the functions from: GVFX_APP_SOURCE=<checkout>",
       );
     return undefined;
   }
@@ -47,7 +47,7 @@ export function appSourceOf(variables: Readonly<Record<string, string | undefine
   const unknown = (only ?? []).filter((name) => !known.includes(name));
   if (unknown.length > 0)
     throw new Error(
-      `GVFX_APP_IMAGES names ${unknown.join(", ")}, which the app has no image of; there are ${known.join(", ")}`,
+      `GVFX_APP_IMAGES names ${unknown.join(", ")}, for which the app has no image. Its images: ${known.join(", ")}`,
     );
   return {
     checkout: variables.GVFX_APP_SOURCE,

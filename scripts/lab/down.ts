@@ -52,7 +52,7 @@ export async function labDown(
   } catch (error) {
     throw stacks
       ? new Error(
-          `${(error as Error).message}\nWhat is left of the lab, machines and states, is removed by: npm run gvfx -- lab down`,
+          `${(error as Error).message}\nFix: remove the lab's remaining machines and states: npm run gvfx -- lab down`,
           { cause: error },
         )
       : error;
@@ -61,7 +61,7 @@ export async function labDown(
 
 /** The cutover's ledger is in no Terraform state, and Nomad deletes no namespace that holds variables. */
 async function removeVariables(env: Environment): Promise<string> {
-  if (!labAccess(env).nomad) return "nothing to look at";
+  if (!labAccess(env).nomad) return "nothing to check";
   const variables = new NomadVariables(connect(env).nomad("management"));
   const paths = await variables.list();
   for (const path of paths) await variables.remove(path);

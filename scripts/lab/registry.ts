@@ -75,7 +75,7 @@ export class LabRegistry {
     }
     if (missing.length > 0)
       throw new Error(
-        `${missing.length} image${missing.length === 1 ? " is" : "s are"} neither in the engine nor to be had from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull <image> && docker save <image> -o image.tar; here: docker load -i image.tar. Other names: lab.sources and lab.images in environments/lab.ts`,
+        `${missing.length} image${missing.length === 1 ? " is" : "s are"} neither in the Docker daemon nor available from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull <image> && docker save <image> -o image.tar; here: docker load -i image.tar. Other names: lab.sources and lab.images in environments/lab.ts`,
       );
   }
 
@@ -149,7 +149,7 @@ export class LabRegistry {
     const id = await this.imageId(source);
     if (!id)
       throw new Error(
-        `the image ${source} (${role}) is not in the engine; build the lab's images with: node scripts/lab/images.mjs`,
+        `the image ${source} (${role}) is not in the Docker daemon; build the lab's images with: node scripts/lab/images.mjs`,
       );
     const repository = operatorRepository(this.env.images[role], this.env.images.registry, this.lab);
     const named = `${source} ${id}`;
@@ -164,7 +164,7 @@ export class LabRegistry {
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];
     if (!digest)
       throw new Error(
-        `docker push of ${source} named no digest, so ${role} cannot be pinned; it said:\n${output.trim()}`,
+        `docker push of ${source} printed no digest, so ${role} cannot be pinned. Its output:\n${output.trim()}`,
       );
     return { digest, source: named };
   }
@@ -185,7 +185,7 @@ export class LabRegistry {
     });
     if (!isUp)
       throw new Error(
-        `the lab's registry does not answer at ${host}, so the nodes would have nothing to run; look at it with: npm run gvfx -- lab logs registry`,
+        `the lab's registry does not respond at ${host}, so the nodes cannot pull images.\nFix: check its log: npm run gvfx -- lab logs registry`,
       );
   }
 }
@@ -208,7 +208,7 @@ class NodeEngine {
       } catch (error) {
         if (tries >= ENGINE_TRIES || !(error instanceof EngineError))
           throw new Error(
-            `the engine inside ${this.node} does not answer, so it can run nothing; look at it with: npm run gvfx -- lab logs ${this.node} --unit docker`,
+            `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,
             { cause: error },
           );
         await new Promise((done) => setTimeout(done, TRY_INTERVAL_MS));

@@ -101,7 +101,7 @@ async function snapshotToken({ address, token, caPem }: Endpoint): Promise<strin
   return consul.createToken("gvfx-backup: snapshots of Consul", "global-management").catch((error: unknown) => {
     if (!(error instanceof UnexpectedResponse)) throw error;
     throw new Error(
-      `Consul answered ${error.status} to making a token for its snapshots, so no backup could hold one; see: npm run gvfx -- lab logs consul-1`,
+      `Consul returned ${error.status} when creating the snapshot token, so backups cannot include a Consul snapshot.\nFix: check its log: npm run gvfx -- lab logs consul-1`,
     );
   });
 }

@@ -58,7 +58,7 @@ export async function labUp(
   });
 
   const prepare: Steps = [
-    { title: "engine and tools", run: () => checkMachine(env, lab) },
+    { title: "Docker and tools", run: () => checkMachine(env, lab) },
     {
       title: "images of the lab",
       run: async ({ report }) =>
@@ -193,12 +193,12 @@ async function checkMachine(env: Environment, lab: Lab): Promise<void> {
   const missing = [
     ...(other
       ? [
-          `a lab exists on another network (${other}, not ${lab.network.subnet}), made without a tailnet or by another version; remove it first: npm run gvfx -- lab down`,
+          `a lab exists on another network (${other}, not ${lab.network.subnet}), created without a tailnet or by another version; remove it first: npm run gvfx -- lab down`,
         ]
       : []),
     ...(docker ? [`Docker: ${docker}`] : []),
     ...(terraform ? [`Terraform 1.11 or newer, which deploys the stacks: ${terraform}`] : []),
-    ...(ssh ? [`OpenSSH's client, an operator's way into the nodes: ${ssh}`] : []),
+    ...(ssh ? [`the OpenSSH client, for access to the nodes: ${ssh}`] : []),
     ...(foreign.length > 0
       ? [
           `a lab exists, but this folder has no state of it (${foreign.join(", ")}). ` +
@@ -273,6 +273,6 @@ export function entrances(env: Environment, lab: Lab): string {
     `  frontend  http://${on(first, env.ports.frontend)}  http://${on(second, env.ports.frontend)}`,
     `  API       http://${on(first, env.ports.api)}  http://${on(second, env.ports.api)}`,
     `  Nomad     ${env.nomad.address}    Consul  ${env.consul.address}    OpenBao  ${env.vault?.operatorAddress}`,
-    "  URLs, authorities and tokens: npm run gvfx -- lab open; state of everything: npm run gvfx -- lab status",
+    "  URLs, CAs and tokens: npm run gvfx -- lab open; state of everything: npm run gvfx -- lab status",
   ].join("\n");
 }

@@ -42,7 +42,7 @@ export async function giveWorkerOnce(
     );
   if (!giveable(owner, choice))
     return (
-      `left with ${owner.value}: ${choice === "legacy" ? "--owner legacy" : "the owner was changed after the lab was made"}; ` +
+      `left with ${owner.value}: ${choice === "legacy" ? "--owner legacy" : "the owner was changed after the lab was created"}; ` +
       `Nomad's worker ${owner.value === "nomad" ? "runs" : "stands by"}. ` +
       `${owner.value === "nomad" ? `To hand it over: ${commands.give("legacy")}` : `To give it: ${commands.give("nomad", { legacyWorkerStopped: true })}`}`
     );

@@ -118,7 +118,7 @@ test("a lab that is not well before is left alone", async () => {
   const lab = new LabDouble();
   lab.well = () => false;
   await expect(runOutage("consul", Duration.minutes(1), lab)).rejects.toThrow(
-    /: gvfx-api: 1 of 2 healthy\. .* lab status$/,
+    /: gvfx-api: 1 of 2 healthy\.\nFix: .* lab status$/,
   );
   expect(lab.events).toEqual([]);
 });

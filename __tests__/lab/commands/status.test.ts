@@ -121,7 +121,9 @@ test("machines that a restarted engine left stopped are one problem, which one c
   const machines = ["consul-1", "openbao", "registry"].map(
     (name) => ({ ...well.machines[0], name, state: "stopped" }) as const,
   );
-  expect(problems({ machines })).toEqual([{ what: "consul-1, openbao, registry do not run", help: "npm run lab" }]);
+  expect(problems({ machines })).toEqual([
+    { what: "consul-1, openbao, registry are not running", help: "npm run lab" },
+  ]);
 });
 
 /** Nomad's worker stands by. */

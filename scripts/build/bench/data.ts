@@ -66,7 +66,7 @@ async function sha256(path: string): Promise<string> {
 const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
   validate: async (path) => {
     const { tables, files, problems } = await validateSnapshot(path);
-    if (problems.length > 0) throw new Error(`the data set is not sound: ${JSON.stringify(problems[0])}`);
+    if (problems.length > 0) throw new Error(`the data set is invalid: ${JSON.stringify(problems[0])}`);
     return tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
   },
   import: async (path) => {
@@ -89,7 +89,8 @@ const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
     const different = (await diffSnapshots(path, exportedBeside(path))).filter(
       ({ table, added, removed, changed }) => table !== "_tables" && added + removed + changed > 0,
     );
-    if (different.length > 0) throw new Error(`what came back is another: ${JSON.stringify(different.slice(0, 3))}`);
+    if (different.length > 0)
+      throw new Error(`the export differs from the import: ${JSON.stringify(different.slice(0, 3))}`);
     return 0;
   },
   diff: async (path) => {
@@ -197,7 +198,7 @@ async function throughConvex(path: string, folder: string): Promise<void> {
       ["our peak memory", `${imported.peakMb.toFixed(0)} MB`, imported.peakMb < MOST_MEMORY_MB],
       ["exporting it again, by the real CLI", `${exported.seconds.toFixed(1)} s`, true],
       ["our peak memory", `${exported.peakMb.toFixed(0)} MB`, exported.peakMb < MOST_MEMORY_MB],
-      ["what came back", "every document and file is what went in", true],
+      ["round trip", "every document and file is unchanged", true],
     ]);
   } finally {
     convex.kill("SIGINT");
@@ -218,7 +219,7 @@ async function answers(convex: ChildProcess): Promise<void> {
   ) {
     if (Date.now() > end || convex.exitCode !== null)
       throw new Error(
-        `the double of Convex does not answer at ${double().address}; what it said is above. Is the port free?`,
+        `the double of Convex does not respond at ${double().address}; its output is above. Is the port free?`,
       );
     await pause(200);
   }

@@ -39,7 +39,7 @@ export async function dataPlane(
     label: "reads of what was written",
     async ask() {
       const found = await files.fetch(model);
-      if (found !== artefact) throw new Error(found === undefined ? "it is not there" : "it is another one");
+      if (found !== artefact) throw new Error(found === undefined ? "not found" : "different content");
     },
   };
   const watch = startWatch([reader, writer, ...world.targets], clock, signal);
@@ -54,7 +54,7 @@ export async function dataPlane(
         checks.push({
           id: job,
           title: `${job} is restarted`,
-          outcome: fail("nothing of it runs", `see why: gvfx why ${job}`),
+          outcome: fail("no allocation is running", `see why: gvfx why ${job}`),
         });
         continue;
       }
@@ -73,7 +73,7 @@ export async function dataPlane(
         ],
         BACK_WITHIN_MS,
       );
-      checks.push({ id: job, title: `${job} is restarted, and reads and writes go on`, outcome });
+      checks.push({ id: job, title: `${job} is restarted, and reads and writes continue`, outcome });
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${job} restarted` });
       await clock.wait(STEADY_MS);
       await held?.endDowntime();
@@ -86,14 +86,14 @@ export async function dataPlane(
   for (const [id, content] of stored) {
     signal.throwIfAborted();
     const found = await files.fetch(id);
-    if (found !== content) lost.push(`${id}: ${found === undefined ? "not there" : "another content"}`);
+    if (found !== content) lost.push(`${id}: ${found === undefined ? "missing" : "different content"}`);
   }
   checks.push({
     id: "acknowledged",
     title: "nothing that was acknowledged is lost",
     outcome:
       lost.length === 0 && stored.size > 0
-        ? pass(`${stored.size} of ${stored.size} files are there, each with its content`)
+        ? pass(`${stored.size} of ${stored.size} files are present and intact`)
         : fail(
             stored.size === 0
               ? "nothing was written at all"
@@ -107,7 +107,7 @@ export async function dataPlane(
     outcome:
       (await files.fetch(model)) === artefact
         ? pass(`${artefact.length} characters`)
-        : fail("it is gone, or another", "restore from the newest backup (docs/guides/restore.md)"),
+        : fail("it is missing or differs", "restore from the newest backup (docs/guides/restore.md)"),
   });
   for (const id of [model, ...stored.keys()]) await files.remove(id);
   const writes: Figure = { title: "writes acknowledged", value: stored.size, unit: "files" };

@@ -42,8 +42,8 @@ export async function failover(
     return nodes.length > 1 && new Set(nodes).size === 1;
   });
   const ill = [
-    ...(together.length > 0 ? [`all copies run on one node of ${together.join(", ")}`] : []),
-    ...(missing.length > 0 ? [`nothing runs of ${missing.join(", ")}`] : []),
+    ...(together.length > 0 ? [`all replicas share one node: ${together.join(", ")}`] : []),
+    ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
     ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
   ];
   const errors = await Promise.all(world.targets.map(({ ask }) => catchMessage(ask(signal))));
@@ -51,9 +51,9 @@ export async function failover(
     if (errors[index] !== undefined) ill.push(`${label}: ${errors[index]}`);
   if (ill.length > 0)
     return failPrecondition(
-      "all is well before",
+      "the platform is healthy before the drill",
       ill.join("; "),
-      "mend that first, or wait: a drill needs a healthy platform",
+      "resolve that first, or wait: a drill needs a healthy platform",
     );
   const watch = startWatch(world.targets, clock, signal);
   const checks: Checked[] = [];
@@ -65,21 +65,21 @@ export async function failover(
       signal.throwIfAborted();
       const node = id === "drained" ? spare : ((await world.workerNode()) ?? spare);
       const [from, since] = [clock.now() - began, clock.wall()];
-      say(`${node}: emptied`);
+      say(`${node}: drained`);
       const outcome = await emptied(world, node, signal);
-      checks.push({ id, title: `${node} is emptied, and everything runs on the other node`, outcome });
+      checks.push({ id, title: `${node} is drained, and everything runs on the other node`, outcome });
       await world.open(node);
-      faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} emptied` });
+      faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} drained` });
       checks.push({
         id: `${id}-back`,
-        title: `after ${node} is open again, every job has as many copies as before`,
+        title: `after ${node} is eligible again, every job has as many replicas as before`,
         outcome: await within(world, signal, async () => lacking(before, await world.copies())),
       });
       // The next act stops copies at once, and may begin with the replacements of this one.
       await clock.wait(SETTLES_MS);
       const gap = await world.longestIngestionGap(since);
       gaps.push({
-        title: `${node} emptied: longest time without a row of the worker`,
+        title: `${node} drained: longest time without a row of the worker`,
         value: Math.round(gap),
         unit: "ms",
         atMost: WORKER_GAP_MS,
@@ -97,7 +97,7 @@ export async function failover(
   const asked = watched.reduce((sum, { samples }) => sum + samples.length, 0);
   checks.push({
     id: "served",
-    title: "users were served all the while",
+    title: "users were served throughout",
     outcome:
       failed.length === 0
         ? pass(`${asked} of ${asked} requests were answered`)
@@ -178,7 +178,7 @@ async function movedOneByOne(world: DrillWorld, node: string, signal: AbortSigna
 function lacking(before: readonly Copy[], now: readonly Copy[]): string[] {
   const count = (copies: readonly Copy[], job: string): number => copies.filter((copy) => copy.job === job).length;
   return MOVES.filter((job) => count(now, job) < count(before, job)).map(
-    (job) => `${job}: ${count(now, job)} of ${count(before, job)} copies`,
+    (job) => `${job}: ${count(now, job)} of ${count(before, job)} replicas`,
   );
 }
 

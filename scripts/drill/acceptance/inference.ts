@@ -41,10 +41,10 @@ export async function inference(
   const before = (await world.copies()).filter(({ job }) => job === JOBS.rlService);
   if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
     return failPrecondition(
-      "a copy of the RL service on each app node",
+      "a replica of the RL service on each app node",
       `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
       before.length < 2
-        ? `see why one of its copies does not run: gvfx why ${JOBS.rlService}`
+        ? `see why one of its replicas is not running: gvfx why ${JOBS.rlService}`
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
   const inferences: Target = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
@@ -71,13 +71,13 @@ export async function inference(
     const failed = ended.filter((failure) => failure !== undefined);
     checks.push({
       id: "training",
-      title: "of two trainings, the one on the lost node fails where its caller sees it, and the other ends well",
+      title: "of two trainings, the one on the lost node fails where its caller sees it, and the other succeeds",
       outcome:
         failed.length === 1
-          ? pass(`one ended well, one failed: ${failed[0]}`)
+          ? pass(`one succeeded, one failed: ${failed[0]}`)
           : fail(
               failed.length === 0
-                ? "both ended well: one was repeated, or none was on the lost node"
+                ? "both succeeded: one was repeated, or none was on the lost node"
                 : `both failed: ${failed.join("; ")}`,
               "see the log of the RL service and of the gateway on the other node",
             ),
@@ -86,14 +86,14 @@ export async function inference(
     faults.push({ from, to: clock.now() - began, kind: "fault", what: `${lost} lost` });
     checks.push({
       id: "back",
-      title: "the RL service has as many copies as before",
+      title: "the RL service has as many replicas as before",
       outcome: await within(
         world,
         signal,
         async () =>
           (await world.copies()).filter(({ job }) => job === JOBS.rlService).length >= before.length
             ? []
-            : ["a copy is missing"],
+            : ["a replica is missing"],
         BACK_WITHIN_MS,
       ),
     });
@@ -106,14 +106,14 @@ export async function inference(
   const bad = watched.samples.filter(({ failure }) => failure !== undefined);
   checks.push({
     id: "inference",
-    title: "inference goes on by the other copy",
+    title: "inference continues on the other replica",
     outcome:
       outage <= OUTAGE_MS
         ? pass(
-            `${watched.samples.length - bad.length} of ${watched.samples.length} answered, at most ${Math.round(outage)} ms without an answer`,
+            `${watched.samples.length - bad.length} of ${watched.samples.length} answered, at most ${Math.round(outage)} ms without a response`,
           )
         : fail(
-            `${Math.round(outage)} ms without an answer (${bad[0]?.failure ?? "slow"}), and ${OUTAGE_MS} ms are allowed`,
+            `${Math.round(outage)} ms without a response (${bad[0]?.failure ?? "slow"}), and ${OUTAGE_MS} ms are allowed`,
             "see the gateway's checks",
           ),
   });

@@ -84,7 +84,7 @@ export function laneOf({ label, samples }: Watched): Lane {
 
 export function figuresOf(watched: readonly Watched[], atMostMs?: number): Figure[] {
   return watched.map((it) => ({
-    title: `${it.label}: longest time without an answer`,
+    title: `${it.label}: longest time without a response`,
     value: Math.round(longestOutage(it)),
     unit: "ms",
     ...(atMostMs === undefined ? {} : { atMost: atMostMs }),

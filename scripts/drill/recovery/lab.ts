@@ -88,7 +88,10 @@ export async function openRecovery(
         const { jobs, problems } = await collectStatus(env, lab, { engine });
         const deploys = await deploying(operator, jobs);
         return {
-          problems: [...problems.map(({ what }) => what), ...deploys.map((job) => `${job}: a deployment goes on`)],
+          problems: [
+            ...problems.map(({ what }) => what),
+            ...deploys.map((job) => `${job}: a deployment is in progress`),
+          ],
           away: jobs.filter(({ healthy, desired }) => healthy < desired).map(({ id }) => id),
         };
       },

@@ -39,12 +39,12 @@ function expectationTable(runs: readonly CaseRun[]): Html {
 
 function repetition(run: CaseRun, id: string): Html {
   const { repetition: nth, startedAt, error, recoveredMs, expectations } = run;
-  const brokeOff = `the drill itself broke off, so this shows nothing. ${error}`;
+  const brokeOff = `the drill aborted, so this run is inconclusive. ${error}`;
   if (error !== null)
     return html`<figure class="broken"><figcaption><strong>Repetition ${nth}</strong>, ${instantText(startedAt)}: ${brokeOff}</figcaption>
 ${run.stretches.length > 0 ? timelineHtml(run, id) : ""}</figure>`;
   const held = expectations.filter((expectation) => expectation.held).length;
-  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${mark(passed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not well within its time" : `all well ${timeText(recoveredMs)} after the end of the fault`}. <span class="quiet">${instantText(startedAt)}</span></figcaption>
+  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${mark(passed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not healthy in time" : `healthy ${timeText(recoveredMs)} after the end of the fault`}. <span class="quiet">${instantText(startedAt)}</span></figcaption>
 ${timelineHtml(run, id)}
 ${details(run)}</figure>`;
 }
@@ -56,13 +56,13 @@ function details({
   const line = (name: string, value: (policy: "lease" | "plain") => string): Html =>
     html`<tr><th scope="row">${name}</th><td data-label="lease"><div>${value("lease")}</div></td><td data-label="plain"><div>${value("plain")}</div></td></tr>`;
   return html`<details><summary>In figures</summary><div class="table"><table><thead><tr><th scope="col">measured</th><th scope="col">lease</th><th scope="col">plain</th></tr></thead><tbody>
-${line("two at once, certainly", (policy) => timeText(measures[policy].overlapMs))}
-${line("two at once, at most", (policy) => timeText(measures[policy].overlapAtMostMs))}
-${line("two heard at once by the exchange", (policy) => timeText(measures[policy].connectionOverlapMs))}
-${line("longest time with none", (policy) => timeText(measures[policy].longestGapMs))}
-${line("until one ran to stay", (policy) => timeOrNever(measures[policy].downForMs, "not by the end"))}
+${line("overlap, observed", (policy) => timeText(measures[policy].overlapMs))}
+${line("overlap, at most", (policy) => timeText(measures[policy].overlapAtMostMs))}
+${line("overlap at the exchange", (policy) => timeText(measures[policy].connectionOverlapMs))}
+${line("longest gap", (policy) => timeText(measures[policy].longestGapMs))}
+${line("time to a stable worker", (policy) => timeOrNever(measures[policy].downForMs, "not by the end"))}
 ${line("workers started", (policy) => String(measures[policy].starts))}
-${line("the first one ran on undisturbed", (policy) => (measures[policy].undisturbed ? "yes" : "no"))}
+${line("first worker uninterrupted", (policy) => (measures[policy].undisturbed ? "yes" : "no"))}
 </tbody></table></div>
-<p>${pluralize(ordersSent, "order")} came to the exchange; twice: ${orders} (the plain policy's workers: ${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. Ingestion runs that overlap: ${runs}. Rows written by two: ${rows}.</p></details>`;
+<p>${pluralize(ordersSent, "order")} reached the exchange; duplicates: ${orders} (the plain policy's workers: ${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. Ingestion runs that overlap: ${runs}. Duplicate rows: ${rows}.</p></details>`;
 }

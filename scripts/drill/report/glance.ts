@@ -9,7 +9,7 @@ export function verdictTitle(report: DrillReport): string {
   const { runs, notRun } = report;
   const verdict = verdictOf(report);
   const broken = runs.filter(({ error }) => error !== null).length;
-  const again = report.brokeOff?.length ? ` (${pluralize(report.brokeOff.length, "run")} broke off before)` : "";
+  const again = report.brokeOff?.length ? ` (${pluralize(report.brokeOff.length, "run")} aborted earlier)` : "";
   if (verdict === "held") return `Held: all expectations, in ${pluralize(runs.length, "run")}${again}`;
   if (verdict === "failed")
     return `Failed: ${pluralize(runs.filter(({ error, expectations }) => error === null && expectations.some(({ held }) => !held)).length, "run")} of ${runs.length}`;
@@ -17,7 +17,7 @@ export function verdictTitle(report: DrillReport): string {
   const left = runsMissing(report);
   const missing = [
     ...(left > 0 ? [`${pluralize(left, "run")} still to do`] : []),
-    ...(broken > 0 ? [`${pluralize(broken, "run")} broke off`] : []),
+    ...(broken > 0 ? [`${pluralize(broken, "run")} aborted`] : []),
     ...(notRun.length > 0 ? [`${pluralize(notRun.length, "case")} not run`] : []),
   ];
   return `Held in what was run; ${missing.join(", ")}`;
@@ -44,9 +44,9 @@ function policyCard(policy: Policy, { runs }: DrillReport): Html {
   const most = (of: (m: (typeof measures)[number]) => number): number => Math.max(...measures.map(of));
   return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${POLICY_WORDS[policy]}</p>
 <p class="figure${twice.length > 0 && !allowed ? " twice" : ""}">${timeText(most(({ overlapMs }) => overlapMs))}</p>
-<p class="of">longest time with two at once in a run, at most ${timeText(most(({ overlapAtMostMs }) => overlapAtMostMs))}; two ran in ${twice.length} of ${pluralize(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > SHOWN ? pluralize(where.length, "case") : where.join("; ")}` : ""}</p>
+<p class="of">longest overlap in a run, at most ${timeText(most(({ overlapAtMostMs }) => overlapAtMostMs))}; overlap in ${twice.length} of ${pluralize(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > SHOWN ? pluralize(where.length, "case") : where.join("; ")}` : ""}</p>
 <p class="figure second">${timeText(most(({ longestGapMs }) => longestGapMs))}</p>
-<p class="of">longest time with none; ${down === 0 ? "never down at the end of a run" : `down at the end of ${pluralize(down, "run")}`}</p></div>`;
+<p class="of">longest gap; ${down === 0 ? "never down at the end of a run" : `down at the end of ${pluralize(down, "run")}`}</p></div>`;
 }
 
 const HEAD = ["case", "overlap: lease", "overlap: plain", "gap: lease", "gap: plain", "duplicates", "held"] as const;
@@ -63,7 +63,7 @@ ${groups.map(
 ${summaries.filter((summary) => summary.group === group).map((summary) => caseRow(summary, scales))}</tbody>`,
 )}
 </table></div>
-<p class="note">Worst of the repetitions; a bar compares with the longest in the table, and a striped one is time with two at once. “At most” counts ${TICK_MS} ms after each worker's last tick, in which it may still have run. A gap is measured from tick to tick.</p>`;
+<p class="note">Worst of the repetitions; a bar compares with the longest in the table, and a striped bar is an overlap. “At most” counts ${TICK_MS} ms after each worker's last tick, in which it may still have run. A gap is measured from tick to tick.</p>`;
 }
 
 function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; readonly longestGapMs: number }): Html {
@@ -84,7 +84,7 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   return html`<tr><th scope="row"><a href="#case-${caseId}">${title}</a></th>
 ${cell(1, time("lease", "overlapMs"))}${cell(2, time("plain", "overlapMs"))}${cell(3, time("lease", "longestGapMs"))}${cell(4, time("plain", "longestGapMs"))}
 ${cell(5, measured === 0 ? nothing : html`<span class="${found > 0 ? "bad" : ""}">${found}</span><small>of ${pluralize(duplicates.ordersSent, "order")}${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`)}
-${cell(6, html`${mark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} broke off</small>` : ""}`)}</tr>
+${cell(6, html`${mark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} aborted</small>` : ""}`)}</tr>
 `;
 }
 

@@ -6,17 +6,17 @@ const sample = (body: string): Html => raw(`<svg width="34" height="18" aria-hid
 const KEY: readonly (readonly [Html, string])[] = [
   [
     sample('<g class="lease"><rect class="ran" y="2" width="34" height="13"/></g>'),
-    "a worker ran, with its number in the order of their beginning; every second one is paler",
+    "a worker ran, numbered in start order; every second one is paler",
   ],
   [sample('<g class="plain"><rect class="ran" y="2" width="34" height="13"/></g>'), "the same under the plain policy"],
-  [sample('<rect class="overlap" x="1" y="2" width="32" height="14"/>'), "two ran at once"],
+  [sample('<rect class="overlap" x="1" y="2" width="32" height="14"/>'), "overlap: two workers ran at once"],
   [
     sample(
       '<g class="dimension gap"><line x1="2" x2="32" y1="9" y2="9"/><line x1="2" x2="2" y1="4" y2="14"/><line x1="32" x2="32" y1="4" y2="14"/></g>',
     ),
-    "how long none ran",
+    "gap: no worker ran",
   ],
-  [sample('<rect class="fault" width="34" height="18"/>'), "something was broken"],
+  [sample('<rect class="fault" width="34" height="18"/>'), "a fault was active"],
   [
     sample(
       '<rect class="phase standby" y="4" width="34" height="4"/><rect class="phase active" y="11" width="34" height="4"/>',
@@ -25,7 +25,7 @@ const KEY: readonly (readonly [Html, string])[] = [
   ],
   [
     sample('<rect class="phase between" y="7" width="34" height="4"/>'),
-    "the lease: on the way, such as acquiring, draining, killing, releasing",
+    "the lease: in transition, such as acquiring, draining, killing, releasing",
   ],
 ];
 
@@ -34,5 +34,5 @@ export function keyHtml(): Html {
     ([mark, text]) => html`<li>${mark}<span>${text}</span></li>
 `,
   )}</ul>
-<p>Seconds since the first fault or action. × fault, ▸ action, + undone, ○ seen by the drill. A pointer over a bar or a line tells its times.</p>`;
+<p>Seconds since the first fault or action. × fault, ▸ action, + undone, ○ seen by the drill. Hover over a bar or a line for its times.</p>`;
 }

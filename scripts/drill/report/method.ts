@@ -11,11 +11,11 @@ import { earlierText, instantText, POLICY_WORDS } from "./words";
 const DOUBLES: readonly (readonly [string, string])[] = [
   [
     "the worker",
-    "the lab's double of the app's worker: it connects to the exchange, ingests and trades, and writes a tick; the app's own worker may take longer to start and to end",
+    "the lab's double of the app's worker: it connects to the exchange, ingests and trades, and writes a tick; the app's own worker may take longer to start and to stop",
   ],
   [
     "the exchange",
-    "a double: it keeps each order and each connection with its worker's name; its stamps are of the same clock",
+    "a double: it keeps each order and each connection with its worker's name; its timestamps use the same clock",
   ],
   ["Convex", "a double of its protocol; the data is in the real Postgres"],
   [
@@ -23,13 +23,13 @@ const DOUBLES: readonly (readonly [string, string])[] = [
     "containers on one kernel: what breaks is the container, its network or its processes. " +
       "They share one clock, which is what makes the stamps comparable, and one disk and processor, which real machines do not",
   ],
-  ["the tailnet", "a container network; a cut is made by packet filters in the machine"],
+  ["the tailnet", "a container network; partitions are packet filters in the machine"],
 ];
 
 export function methodHtml(): Html {
-  return html`<p>Every worker writes a line each ${TICK_MS} ms with its own stamp of the kernel's monotonic clock, which all machines of the lab share and no change of the time touches. A worker ran from its first line to its last; one that wrote nothing for more than ${FROZEN_AFTER_MS} ms was frozen and did not run in between. Who ran when is not taken from what Nomad or Consul say; only the phases of the lease are its holder's own words.</p>
+  return html`<p>Every worker writes a line each ${TICK_MS} ms with its own stamp of the kernel's monotonic clock, which all machines of the lab share and wall-clock changes do not affect. A worker ran from its first line to its last; one that wrote nothing for more than ${FROZEN_AFTER_MS} ms was frozen and did not run in between. Who ran when is not taken from Nomad or Consul; only the lease phases come from the holder's log.</p>
 <ul>
-<li>The resolution is one tick, ${TICK_MS} ms, on each side: a worker may have run for that long after its last line. “Two at once” is what is certain, “at most” adds the tick, and every pause of a worker's ticks below 5 s. The start of its program before its first line is not counted.</li>
+<li>The resolution is one tick, ${TICK_MS} ms, on each side: a worker may have run for that long after its last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. The start of its program before its first line is not counted.</li>
 <li>A single line inside another worker's time counts as 1 ms, not as nothing.</li>
 <li>Gaps of one worker that are shorter than ${FROZEN_AFTER_MS} ms are not seen: a busy machine delays a line, too.</li>
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
@@ -39,24 +39,24 @@ export function methodHtml(): Html {
 }
 
 export function doublesHtml(): Html {
-  return html`<p>Nomad, Consul, the lease, Docker, Postgres and the jobs are the real ones. These stand for others:</p>
+  return html`<p>Nomad, Consul, the lease, Docker, Postgres and the jobs are the real ones. These are substitutes:</p>
 ${dataTable("doubles", ["part", "is"], DOUBLES)}`;
 }
 
 export function settingsHtml({ settings, machine, commit, createdAt, earlier = [] }: DrillReport): Html {
   const facts: readonly (readonly [string, string])[] = [
     ["commit", commit],
-    ["begun", createdAt],
+    ["started", createdAt],
     ["environment", settings.environment],
     ["repetitions", String(settings.repetitions)],
     ["cases", settings.cases.join(", ")],
     [
       "machine",
-      `${machine.cores} cores, ${(machine.memoryBytes / Size.gibibytes(1).bytes).toFixed(1)} GiB, kernel ${machine.kernel}, container engine ${machine.engine}`,
+      `${machine.cores} cores, ${(machine.memoryBytes / Size.gibibytes(1).bytes).toFixed(1)} GiB, kernel ${machine.kernel}, Docker ${machine.engine}`,
     ],
   ];
   return html`${dataTable("settings", ["run", "is"], facts)}
-<h3 class="above-table">Values that decide what is found</h3>
+<h3 class="above-table">Settings that affect the results</h3>
 ${dataTable(
   "settings",
   ["setting", "value"],
@@ -69,11 +69,11 @@ export function notRunHtml(report: DrillReport): Html {
   const missing = runsMissing(report);
   const left =
     missing > 0
-      ? html`<p>${pluralize(missing, "repetition")} of the cases that were asked for ${missing === 1 ? "is" : "are"} missing: the drill ended before.</p>`
+      ? html`<p>${pluralize(missing, "repetition")} of the requested cases ${missing === 1 ? "is" : "are"} missing: the drill ended early.</p>`
       : "";
   const again = brokeOffHtml(report);
   if (report.notRun.length === 0)
-    return html`${left || html`<p>Every case was run, as often as was asked for.</p>`}${again}`;
+    return html`${left || html`<p>Every case was run, as often as requested.</p>`}${again}`;
   return html`${left}${dataTable(
     "not-run",
     ["case", "why"],
@@ -83,11 +83,11 @@ export function notRunHtml(report: DrillReport): Html {
 
 function brokeOffHtml({ brokeOff = [] }: DrillReport): Html | string {
   if (brokeOff.length === 0) return "";
-  return html`<h3 class="above-table">Begun again</h3>
-<p>In ${pluralize(brokeOff.length, "run")} the drill itself broke off, which proves nothing; a later one stands for each.</p>
+  return html`<h3 class="above-table">Repeated runs</h3>
+<p>In ${pluralize(brokeOff.length, "run")} the drill aborted, which is inconclusive; a later run replaces each.</p>
 ${dataTable(
   "broke-off",
-  ["case", "begun", "why"],
+  ["case", "started", "why"],
   brokeOff.map(({ title, repetition, startedAt, error }) => [
     `${title}, repetition ${repetition}`,
     instantText(startedAt),

@@ -61,7 +61,7 @@ ${events.map((event, index) => eventText(event, scale.x(event.at), (rows - label
 function inWords(run: CaseRun): string {
   return POLICIES.map((policy) => {
     const { overlapMs, longestGapMs, starts } = run.measures[policy];
-    return `${policy}: two at once for ${timeText(overlapMs)}, longest time without one ${timeText(longestGapMs)}, ${starts} started`;
+    return `${policy}: overlap ${timeText(overlapMs)}, longest gap ${timeText(longestGapMs)}, ${starts} started`;
   }).join("; ");
 }
 

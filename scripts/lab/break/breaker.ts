@@ -123,7 +123,7 @@ export class Breaker {
       ),
     );
     const fresh = injections.filter((_, index) => !holding[index]);
-    for (const { title } of injections.filter((_, index) => holding[index])) tell(`${title}: is so already`);
+    for (const { title } of injections.filter((_, index) => holding[index])) tell(`${title}: already in effect`);
     await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
     // All at once: three servers that stop one after the other are another fault.
     const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), tell(title))));
@@ -225,11 +225,11 @@ export class Breaker {
       : action === "crash-consul"
         ? "Consul agent"
         : action === "crash-engine"
-          ? "container engine"
+          ? "Docker daemon"
           : undefined;
     if (agent && role !== "node" && (role !== "witness" || action === "crash-engine"))
       throw new Error(
-        `${name} runs no ${agent}, so ${action} means nothing there; machines that do: ${this.serverNames().join(", ")}`,
+        `${name} runs no ${agent}, so ${action} does not apply there; machines that do: ${this.serverNames().join(", ")}`,
       );
     const docker =
       (verb: string, ...args: string[]) =>
@@ -415,10 +415,10 @@ const CRASHED = {
   "crash-engine": ["docker", "docker.socket"],
 } as const;
 const BROKEN = {
-  "relay-only": "reaches its peers by the relay alone",
+  "relay-only": "reaches its peers only through the relay",
   "small-packets": `loses packets of more than ${LARGEST_PACKET} bytes`,
-  "expire-key": "its key to the tailnet has run out",
-  untag: "its tags are taken off, and with them what the policy grants",
+  "expire-key": "its tailnet key has expired",
+  untag: "its tags are removed, and with them the access that the policy grants",
 } as const;
 const isCrash = (fault: string): fault is keyof typeof CRASHED => Object.hasOwn(CRASHED, fault);
 const CHAIN = {
@@ -432,7 +432,7 @@ const CHAIN = {
 const HEALED: Readonly<Record<Fault, string>> = {
   stop: "started",
   kill: "started",
-  pause: "goes on",
+  pause: "resumed",
   partition: "back in the network",
   quorum: "reaches the other Nomad servers again",
   slow: "no longer slow",
@@ -440,10 +440,10 @@ const HEALED: Readonly<Record<Fault, string>> = {
   "cut-nomad": "reaches Nomad again",
   "crash-consul": "its Consul agent is started",
   "crash-nomad": "its Nomad agent is started",
-  "crash-engine": "its container engine is started",
+  "crash-engine": "its Docker daemon is started",
   "relay-only": "reaches its peers directly again",
   "small-packets": "large packets pass again",
-  "expire-key": "its key is good again, and does not run out",
+  "expire-key": "its key is valid again, and does not expire",
   untag: "has its tags again",
-  "task-pause": "its task goes on",
+  "task-pause": "its task is resumed",
 };

@@ -111,10 +111,10 @@ export function describeBroken({ fault, name, container, within, since, until }:
     "cut-nomad": "is cut off from Nomad",
     "crash-consul": "has lost its Consul agent",
     "crash-nomad": "has lost its Nomad agent",
-    "crash-engine": "has lost its container engine",
-    "relay-only": "reaches its peers by the relay alone",
+    "crash-engine": "has lost its Docker daemon",
+    "relay-only": "reaches its peers only through the relay",
     "small-packets": `loses packets of more than ${LARGEST_PACKET} bytes`,
-    "expire-key": "has a tailnet key that has run out",
+    "expire-key": "has an expired tailnet key",
     untag: "has lost its tailnet tags",
     "task-pause": `has a paused task (${container}${within ? ` in ${within}` : ""})`,
   };

@@ -41,14 +41,14 @@ export class NetworkNamespaces {
       if (lacksNetem(error.message))
         throw new EngineError(
           "failed",
-          "the kernel of this engine cannot delay packets (it has no sch_netem), and nothing was changed. " +
+          "the Docker host's kernel cannot delay packets (it has no sch_netem), and nothing was changed. " +
             "On Linux: sudo modprobe sch_netem, where the distribution has it. " +
             "Otherwise rehearse with pause or partition",
         );
       if (/No such image|Unable to find image|image not known/i.test(error.message))
         throw new EngineError(
           "failed",
-          `the image ${toolImage}, whose iptables and tc are used, is not in the engine; build it with: node scripts/lab/images.mjs node`,
+          `the image ${toolImage}, whose iptables and tc are used, is not in the Docker daemon; build it with: node scripts/lab/images.mjs node`,
         );
       throw new EngineError(error.reason, `${container}: ${error.message.replace(/^docker run.*? failed: /s, "")}`);
     }
@@ -64,14 +64,14 @@ export class NetworkNamespaces {
     if (!state.running)
       throw new EngineError(
         "no-container",
-        `${container} does not run, so it has no network to change; start it first, by healing it or with: docker start ${container}`,
+        `${container} is not running, so it has no network to change; start it first, by healing it or with: docker start ${container}`,
       );
     if (state.networkOf) return this.networkOf(state.networkOf);
     const network = state.networks.find(({ name }) => name === this.props.network);
     if (!network?.address)
       throw new EngineError(
         "failed",
-        `${container} is not in the network ${this.props.network}; make the lab anew with: npm run gvfx -- lab down && npm run lab`,
+        `${container} is not in the network ${this.props.network}; recreate the lab with: npm run gvfx -- lab down && npm run lab`,
       );
     return network;
   }

@@ -49,11 +49,11 @@ export function startLoad(options: LoadOptions): Load {
   const target = new URL(url);
   if (target.protocol !== "http:")
     throw new Error(
-      `the load goes to the gateway, which speaks http, not ${target.protocol}; write for example --url http://127.0.0.1:18787`,
+      `the load goes to the gateway, which speaks http, not ${target.protocol}; for example --url http://127.0.0.1:18787`,
     );
   if (!(rate > 0) || reads.length === 0)
     throw new Error(
-      "a load needs a rate above 0 requests a second and something to read; write for example --rate 200 --read /health",
+      "a load needs a rate above 0 requests a second and a path to read; for example --rate 200 --read /health",
     );
   const run = `load-${randomBytes(4).toString("hex")}`;
   const tally = new Tally(run, rate);
@@ -144,7 +144,7 @@ function once({
     });
     const timer = setTimeout(() => {
       timedOut = true;
-      request.destroy(new Error(`no answer within ${timeout}`));
+      request.destroy(new Error(`no response within ${timeout}`));
     }, timeout.milliseconds);
     const end = (failure?: { kind: FailureKind; detail: string }): void => {
       clearTimeout(timer);

@@ -108,12 +108,12 @@ export function textResult(result: LoadResult): string {
   const { run, seconds, rate, sent, ok, failed, late, byMethod, byKind, latency, firstFailures } = result;
   const ms = (value: number): string => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
   return [
-    `${sent} requests in ${seconds.toFixed(1)} s (${rate}/s asked for, ${late} sent late); x-request-id ${run}-1 to ${run}-${sent}`,
+    `${sent} requests in ${seconds.toFixed(1)} s (${rate}/s requested, ${late} sent late); x-request-id ${run}-1 to ${run}-${sent}`,
     `  ok      ${ok} (GET ${byMethod.GET.ok} of ${byMethod.GET.sent}, POST ${byMethod.POST.ok} of ${byMethod.POST.sent})`,
     `  failed  ${failed} (connection ${byKind.connection}, timeout ${byKind.timeout}, status ${byKind.status})`,
     latency
       ? `  latency p50 ${ms(latency.p50)}, p95 ${ms(latency.p95)}, p99 ${ms(latency.p99)}, max ${ms(latency.max)}`
-      : "  latency: no good answer",
+      : "  latency: no successful response",
     ...firstFailures.map(
       ({ id, method, atSeconds, kind, detail }) =>
         `  failed at ${atSeconds.toFixed(2).padStart(7)} s  ${method.padEnd(4)} ${id}  ${kind}: ${detail}`,

@@ -67,7 +67,7 @@ export async function runOutage(
   const before = await sources.status();
   if (!isWell(before))
     throw new Error(
-      `the lab is not well, so an outage would show nothing: ${before.problems.map(({ what }) => what).join("; ")}. Mend it first: npm run gvfx -- lab status`,
+      `the lab is unhealthy, so an outage would show nothing: ${before.problems.map(({ what }) => what).join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
   const tasks = await sources.tasks();
   if (tasks.length === 0)
@@ -94,7 +94,7 @@ export async function runOutage(
   try {
     try {
       await sources.takeAway(outage);
-      write(`${outage}: away for ${lasts}; ${tasks.length} tasks are watched`);
+      write(`${outage}: down for ${lasts}; ${tasks.length} tasks are watched`);
       while (now() - began < lasts.milliseconds && !signal?.aborted) {
         await sources.wait(SAMPLE_EVERY, signal);
         await sample();
@@ -146,7 +146,7 @@ async function untilWell(
     if (at - healedAt > WELL_WITHIN.plus(STAYS_WELL).milliseconds) break;
     await wait(Duration.seconds(1), signal);
   }
-  write(`not well: ${problems.join("; ") || "interrupted"}`);
+  write(`unhealthy: ${problems.join("; ") || "interrupted"}`);
   return { wellAt: undefined, problems };
 }
 
@@ -158,7 +158,7 @@ export function passed({ restarted, secondsUntilWell }: OutageResult): boolean {
 /** Results as a Markdown table, for docs/guides/lab.md. */
 export function outageTable(results: readonly OutageResult[]): string {
   return [
-    "| away | minutes | tasks restarted | failed requests | seconds until all was well |",
+    "| down | minutes | tasks restarted | failed requests | seconds until healthy |",
     "|---|---|---|---|---|",
     ...results.map(
       ({ outage, minutes, tasks, restarted, requests, secondsUntilWell }) =>

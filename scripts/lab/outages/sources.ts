@@ -84,7 +84,7 @@ export async function labOutageSources(
           const address = publishedAddress(node, env.ports.api);
           if (!address)
             throw new Error(
-              `the API's port ${env.ports.api} of ${node.name} is not published, so nothing can be asked of it; add it to lab.published of the environment`,
+              `the API's port ${env.ports.api} of ${node.name} is not published, so no request can reach it; add it to lab.published of the environment`,
             );
           return startLoad({ url: `http://${address}`, rate: REQUESTS_PER_SECOND, reads: READS, token, signal }).done;
         }),

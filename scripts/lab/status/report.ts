@@ -43,12 +43,14 @@ function machineProblems({ machines, broken }: LabSeen): Problem[] {
   return [
     // A restarted engine does not start all of them again.
     ...(stopped.length > 1
-      ? [{ what: `${stopped.join(", ")} do not run`, help: UP }]
-      : stopped.map((name) => ({ what: `${name} does not run`, help: `docker start gvfx-lab-${name}` }))),
+      ? [{ what: `${stopped.join(", ")} are not running`, help: UP }]
+      : stopped.map((name) => ({ what: `${name} is not running`, help: `docker start gvfx-lab-${name}` }))),
     ...unexplained.flatMap(({ name, state, health }) => {
-      if (state === "missing") return [{ what: `${name} is not there`, help: UP }];
+      if (state === "missing") return [{ what: `${name} does not exist`, help: UP }];
       if (state === "paused") return [{ what: `${name} is paused`, help: `docker unpause gvfx-lab-${name}` }];
-      return health === "unhealthy" ? [{ what: `${name} fails its own check`, help: `${GVFX} lab logs ${name}` }] : [];
+      return health === "unhealthy"
+        ? [{ what: `${name} fails its health check`, help: `${GVFX} lab logs ${name}` }]
+        : [];
     }),
     ...broken.map((entry) => ({ what: describeBroken(entry), help: `${GVFX} lab heal ${entry.group ?? entry.name}` })),
   ];

@@ -42,7 +42,7 @@ describe("failover", () => {
       expect.stringMatching(/^gap-/),
     ]);
     expect([...world.closed]).toEqual([]);
-    expect(outcome.lanes[0].stretches.map(({ what }) => what)).toEqual(["server-2 emptied", "server-1 emptied"]);
+    expect(outcome.lanes[0].stretches.map(({ what }) => what)).toEqual(["server-2 drained", "server-1 drained"]);
     // The data plane stayed where its data is.
     expect((await world.copies()).filter(({ job }) => job === JOBS.convex).map(({ node }) => node)).toEqual([
       "server-1",
