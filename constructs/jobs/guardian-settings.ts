@@ -248,7 +248,7 @@ function spacing(
     throw new Error(
       `cutover.rollback.${name} needs ${minimumSamples} samples in ${window}, ` +
         `but the guardian takes ${SAMPLES_A_ROUND[name]} every ${shortest} at most: ` +
-        `its verdict would be inconclusive for ever; lower minimumSamples or lengthen the window in the environment file`,
+        `its verdict would always be inconclusive; lower minimumSamples or lengthen the window in the environment file`,
     );
   }
   return Math.floor(window.milliseconds / (2 * rounds));

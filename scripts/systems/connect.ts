@@ -52,7 +52,7 @@ export function formatEndpoints(env: Environment, options: OpenOptions): string 
 export function requireLab(env: Environment): Lab {
   if (!env.lab)
     throw new Error(
-      `"${env.name}" is not a lab, and gvfx lab never touches real machines. Fix: use GVFX_ENV=lab, the default for gvfx lab`,
+      `"${env.name}" is not a lab, and lab commands never touch real machines. Fix: use GVFX_ENV=lab, their default`,
     );
   return env.lab;
 }

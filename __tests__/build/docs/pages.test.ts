@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand } from "../../../scripts/build/docs/command";
 import { addressesOf, FOUNDATION_ROWS, rowAddresses } from "../../../scripts/build/docs/foundation";
+import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { synthesizeStacks } from "../../stacks/synthesized";
@@ -39,4 +40,11 @@ test("each thing has an address, and each address belongs to a thing", () => {
     expect([row.thing, rowAddresses(row, all).length]).toEqual([row.thing, expect.any(Number)]);
   expect(FOUNDATION_ROWS.filter((row) => rowAddresses(row, all).length === 0).map((row) => row.thing)).toEqual([]);
   expect(all.filter((address) => !FOUNDATION_ROWS.some((row) => rowAddresses(row, all).includes(address)))).toEqual([]);
+});
+
+test("the README's figures are the measurements with a bold label, each linked to its section", () => {
+  const page = "# Measurements\r\n\r\n## The data move\r\n\r\n| small | 1 s | 0 s |\r\n| **Large** | 9 s | 4 s |\r\n";
+  expect(renderHeadlineFigures(page).split("\n").slice(2)).toEqual([
+    "| [Large](docs/reference/measured.md#the-data-move) | 9 s |",
+  ]);
 });

@@ -1,0 +1,36 @@
+/** The manual and the CLI's output use the field's own terms. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const root = join(__dirname, "..", "..", "..");
+const read = (file: string) => readFileSync(join(root, file), "utf8");
+const below = (folder: string, extension: string) =>
+  readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(extension))
+    .map((file) => `${folder}/${file}`);
+const files = [
+  "README.md",
+  "CONTRIBUTING.md",
+  ...below("docs", ".md"),
+  ...below("__tests__/command/transcripts", ".txt"),
+];
+
+test.each([
+  ["CA", /\b(the|an|its|Nomad's) authority\b|\bauthorities\b/i],
+  ["healthy", /\b(is|are|not) well\b(?!-)|\bunwell\b/i],
+  // "mend" in quotes is a JSON field.
+  ["fix", /(?<!["`])\bmend(s|ed)?\b/i],
+  ["recreate, regenerate", /\banew\b/i],
+  ["resume, continue", /\bgo(es)? on\b/i],
+  ["rollback", /\bthe way back\b/i],
+  ["dashboard", /\bthe screen\b/i],
+  ["egress", /\bway out\b/i],
+  ["prompts without echo", /\basks unseen\b/i],
+])("the term is %s", (_term, substitute) => {
+  const uses = files.flatMap((file) =>
+    read(file)
+      .split("\n")
+      .flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
+  );
+  expect(uses).toEqual([]);
+});
