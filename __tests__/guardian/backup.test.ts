@@ -100,13 +100,13 @@ describe("the watch", () => {
   });
 
   test("a second copy is late by itself", async () => {
-    backup({ recoveryPoint: at(0), lastSuccess: at(1), copied: at(-100), warning: "no second copy in S3: refused" });
+    backup({ recoveryPoint: at(0), lastSuccess: at(1), copied: at(-100), warning: "no off-site copy in S3: refused" });
     await after(2, watch({ copies: true }));
     expect(said).toEqual([
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringMatching(
-          /^the newest second copy of the backup is 102 min old.*no second copy in S3: refused/,
+          /^the newest off-site copy of the backup is 102 min old.*no off-site copy in S3: refused/,
         ),
       }),
     ]);

@@ -93,7 +93,7 @@ while :; do
     200) if known; then exit 0; fi ;;
     400)
       if known; then exit 0; fi
-      echo "Nomad's ACLs were turned on before, with another secret than the one in this state, so nothing here may configure the cluster."
+      echo "Nomad's ACLs were turned on before, with a secret other than the one in this state, so nothing here may configure the cluster."
       echo 'If the state was lost or restored, put the old one back. Otherwise ask a holder of a management token to give the cluster this secret, or:'
       echo '  1. On the leader (nomad server members), as root, write the reset index that "nomad acl bootstrap" names in its error into <data_dir>/server/acl-bootstrap-reset'
       echo '  2. Deploy foundation again'
@@ -102,8 +102,8 @@ while :; do
   esac
   if [ "$(date +%s)" -ge "$deadline" ]; then
     if [ -z "$answer" ]; then answer='none'; fi
-    echo "Nomad's ACLs were not turned on: for $PATIENCE s the last answer of $ADDRESS was $answer (none: no connection, or a certificate of another authority; 500: no leader)."
-    echo 'See that this machine reaches the address (the tailnet is up, a proxy is not in the way) and that two of the three servers run: journalctl -u nomad -n 50. Then deploy foundation again'
+    echo "Nomad's ACLs were not turned on: for $PATIENCE s the last response from $ADDRESS was $answer (none: no connection, or a certificate from another CA; 500: no leader)."
+    echo 'Check that this machine can reach the address (the tailnet is up, a proxy is not in the way) and that two of the three servers run: journalctl -u nomad -n 50. Then deploy foundation again'
     exit 1
   fi
   sleep "$pause"

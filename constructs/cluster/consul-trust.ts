@@ -79,7 +79,7 @@ give() { # PATH CONTENT
   set -- "$1" "$2" 0 $TO
   while ! printf '%s\n' "$2" | remote "$4" "$5" "$6" 'umask 077; mkdir -p "$(dirname "$1")" && cat >"$1.new" && chmod 0640 "$1.new" && mv -f "$1.new" "$1"' "$1"; do
     if [ "$3" -ge 20 ]; then
-      echo "$4 does not take $1 over SSH ($6, port $5), so its Consul agent cannot be set up. See that the machine has joined the tailnet and that your key is among vultr.sshAuthorizedKeys. Then deploy foundation again"
+      echo "$4 does not accept $1 over SSH ($6, port $5), so its Consul agent cannot be set up. Check that the machine has joined the tailnet and that your key is among vultr.sshAuthorizedKeys. Then deploy foundation again"
       exit 1
     fi
     sleep 15
@@ -97,9 +97,9 @@ printf '%s\n' "$FILES" | while IFS= read -r path; do
 $FROM
 END
   if [ -z "$content" ]; then
-    echo "none of the nodes gives $path, which the new node needs to speak to Consul:"
+    echo "no node provides $path, which the new node needs to connect to Consul:"
     printf '%s\n' "$FROM"
-    echo "See that the file is on one of them (it is the existing cluster's), and that you may log in there and use sudo without a password. Then deploy foundation again"
+    echo "Check that the file is on one of them (it is the existing cluster's), and that you may log in there and use sudo without a password. Then deploy foundation again"
     exit 1
   fi
   give "$path" "$content"

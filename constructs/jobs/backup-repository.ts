@@ -15,7 +15,7 @@ retried() { # PROGRAM...: once more without the lock of a run that was killed
   cat "$steps/lock-errors" >&2
   grep -q "already locked" "$steps/lock-errors" || return "$status"
   if [ "$alone" = yes ]; then
-    echo "restic: taking away the lock of a run that was killed" >&2
+    echo "restic: removing the lock of a run that was killed" >&2
     limited unlock --remove-all >&2 || return "$status"
   else
     limited unlock >&2 || return "$status"
@@ -44,7 +44,7 @@ open_repository() { # FILE
     [ -n "$former" ] || continue
     printf '%s\\n' "$former" >"$run_key.former"
     limited --no-lock --password-file "$run_key.former" cat config >"$1" 2>/dev/null || continue
-    echo "restic: the repository is given the current key"
+    echo "restic: adding the current key to the repository"
     (export RESTIC_PASSWORD_FILE="$run_key.former"; limited unlock && retried limited key passwd --new-password-file "$run_key")
     return
   done 3<"$KEY_BEFORE_FILE"
@@ -171,9 +171,9 @@ const CHECK = `check() {
     prune_is_due
   elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] || grep -q "already locked\\|no space left" "$errors"; then
     warn check-failed "the repository could not be checked in this run, the next one tries again"
-    [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged, and is not yet found sound again: nothing is taken away; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
+    [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
   else
-    warn check-failed "part $part of 7 of the repository is damaged, and nothing is taken away any more: keep the volume as it is, and see docs/guides/backup.md"
+    warn check-failed "part $part of 7 of the repository is damaged, so pruning is suspended: keep the volume as it is, and see docs/guides/backup.md"
     printf '%s\\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"
   fi
 }
@@ -188,7 +188,7 @@ maintain() { # yes: the run's last work; no: a base backup is waiting
   patient=$1
   rm -f "$steps/copy-failed" "$steps/check-failed"
   within_interval
-  if [ -n "\${S3_REPOSITORY:-}" ]; then in_s3 copy 2>"$errors" || warn copy-failed "no second copy in S3"; fi
+  if [ -n "\${S3_REPOSITORY:-}" ]; then in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"; fi
   within_interval
   [ "$patient" = no ] || check
   [ ! -e "$damaged" ] || return 0

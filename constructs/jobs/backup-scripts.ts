@@ -24,7 +24,7 @@ run() { # WHAT PROGRAM...
   shift
   if "$@" 2>"$errors"; then cat "$errors" >&2; return 0; else status=$?; fi
   cat "$errors" >&2
-  if [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ]; then fail "$what: not done after $STEP_SECONDS s, and ended"; fi
+  if [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ]; then fail "$what: timed out after $STEP_SECONDS s"; fi
   fail "$what: $(tail -n 1 "$errors")"
 }
 `;
@@ -34,7 +34,7 @@ const FREE = `free_mib() { df -Pk "$1" | awk 'NR == 2 { printf "%d", $4 / 1024 }
 room() { # FOLDER: fails when less than the reserve is free
   free=$(free_mib "$1")
   [ "$free" -ge "$RESERVE_MIB" ] && return 0
-  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are kept free for the servers of Nomad and Consul that share it: make room on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
+  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
   return 1
 }
 `;
@@ -65,16 +65,16 @@ done
 ask() { # a question over the replication protocol, fields parted by |
   psql --no-psqlrc --no-password --tuples-only --no-align --dbname="$POSTGRES_SERVER replication=true connect_timeout=10" --command="$1"
 }
-run "Postgres does not answer the backup's role (deploy data-plane, whose task roles makes it)" ask "SHOW server_version" >"$steps/server-version"
+run "Postgres does not respond to the backup's role (deploy data-plane, whose task roles creates it)" ask "SHOW server_version" >"$steps/server-version"
 server=$(head -n 1 "$steps/server-version")
 server=\${server%% *}
 tool=$(pg_basebackup --version)
 tool=\${tool##*) }
 tool=\${tool%% *}
 [ "\${tool%%.*}" -ge "\${server%%.*}" ] || fail "pg_basebackup is of version $tool and the server of $server: an older one cannot copy it; give the job of Postgres and the backup the same image (images.lock.json, postgres), then deploy data-plane"
-run "Postgres does not say which cluster it is" ask "IDENTIFY_SYSTEM" >"$steps/system"
+run "Postgres did not report its system identifier" ask "IDENTIFY_SYSTEM" >"$steps/system"
 identity=$(head -n 1 "$steps/system")
-run "there is no room for a copy of Postgres" room "$data"
+run "not enough disk space for a copy of Postgres" room "$data"
 # How large the copy gets, only the copy itself shows: it ends before the disk is full.
 watched() { # PROGRAM...
   "$@" &
@@ -171,12 +171,12 @@ export RESTIC_PASSWORD_FILE="$run_key"
 
 new_step
 if [ ! -e "$local/config" ]; then
-  echo "restic: there is no repository on this volume yet; making a new, empty one"
+  echo "restic: there is no repository on this volume yet; creating an empty one"
   run "a repository cannot be made on the backup volume" create_local
   : >"$steps/new-repository"
 fi
 run "the repository on the backup volume does not open with the current key (ops/backup)" open_repository "$steps/config"
-field id "$steps/config" | grep . >"$steps/repository" || fail "the repository on the backup volume does not say which it is"
+field id "$steps/config" | grep . >"$steps/repository" || fail "the repository on the backup volume has no id"
 [ ! -e "$BACKUP_MOUNT/accept-repository" ] || : >"$steps/accepted"
 run "the repository on the backup volume cannot be listed" list "$steps/local"
 [ "$short" = no ] || free_space

@@ -42,7 +42,7 @@ const STREAM = `snapshot() { # SUMMARY-FILE ARGUMENT...
   shift
   retried limited backup --json --quiet --host "$SNAPSHOT_HOST" "$@" >"$steps/said" || return
   grep '"message_type":"summary"' "$steps/said" | tail -n 1 >"$summary.new"
-  grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" || { echo "restic did not say which snapshot it made; it needs version 0.14 or later" >&2; return 1; }
+  grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" || { echo "restic did not report a snapshot id; it needs version 0.14 or later" >&2; return 1; }
   mv "$summary.new" "$summary" && cat "$summary" && list "$steps/local"
 }
 link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
@@ -99,7 +99,7 @@ retire_streams() {
 const BASE = `link_time() { # STREAM: prints the earliest time that the base restores with it
   start=$(sed -n 's/^START WAL LOCATION: \\([^ ]*\\) .*/\\1/p' "$data/postgres/backup_label")
   [ "$(field systemIdentifier "$streams/$1/${identity}") $(field timeline "$streams/$1/${identity}")" = "$(fact systemIdentifier) $(fact timeline)" ] ||
-    { echo "it is of another Postgres cluster or timeline" >&2; return 1; }
+    { echo "it belongs to another Postgres cluster or timeline" >&2; return 1; }
   reaches "$start" "$(field startLsn "$streams/$1/${identity}")" || { echo "it began after the base backup" >&2; return 1; }
   marks=0
   seen=
@@ -126,7 +126,7 @@ store_base() { # STREAM, which had a mark before the base began; or nothing
     [ -e "$data/$part" ] || fail "$part is missing from the run, so nothing is stored: see the logs of the tasks database and collect"
   done
   room "$BACKUP_MOUNT" 2>/dev/null || free_space
-  run "there is no room for another backup" room "$BACKUP_MOUNT"
+  run "not enough disk space for another backup" room "$BACKUP_MOUNT"
   tags=${SNAPSHOT_TAG},${TAG_PREFIXES.run}$NOMAD_ALLOC_ID,${BASE_TAG_PREFIXES.started}$(fact startedAt),${BASE_TAG_PREFIXES.system}$(fact systemIdentifier)
   rm -f "$steps/linked"
   if [ -z "$1" ]; then

@@ -89,7 +89,7 @@ export class MirrorFolder {
     const { bavail, bsize } = statfsSync(this.folder);
     if (bavail * bsize - this.#promised - bytes >= this.reserveBytes) return;
     const mib = (/** @type {number} */ n) => Math.floor(n / 2 ** 20);
-    throw new Error(`there is no room for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. Fix: free space on the backup node (docs/guides/backup.md)`);
+    throw new Error(`not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. Fix: free space on the backup node (docs/guides/backup.md)`);
   }
 
   #temporary() {

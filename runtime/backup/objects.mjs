@@ -102,7 +102,7 @@ function room(folder, bytes, reserve) {
   const free = bavail * bsize;
   if (free - bytes >= reserve) return;
   const mib = (/** @type {number} */ n) => Math.floor(n / 2 ** 20);
-  throw new Error(`there is no room for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of Nomad's data folder, and ${mib(reserve)} MiB are kept free for the servers of Nomad and Consul that share it; make room on this node (docs/guides/backup.md), or give it a larger disk`);
+  throw new Error(`not enough disk space for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of Nomad's data folder, and ${mib(reserve)} MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give it a larger disk`);
 }
 
 /** @param {import("./s3.mjs").S3} s3 @param {string} bucket @param {Version} version @param {string} file */

@@ -33,7 +33,7 @@ export function findings(status, { lateAfterMs, copies }, now, since) {
   const failure = status?.failure && (status.lastFailure ?? "") > (status.lastSuccess ?? "") ? `The last run failed: ${status.failure}. ` : "";
   return [
     one("backup", "backup", status?.recoveryPoint, `${failure}See: nomad job status -namespace gvfx gvfx-backup, and docs/guides/backup.md`),
-    ...(copies ? [one("copy", "second copy of the backup", status?.copied, `${status?.warning ? `${status.warning}. ` : ""}See the log of gvfx-backup's restic task`)] : []),
+    ...(copies ? [one("copy", "off-site copy of the backup", status?.copied, `${status?.warning ? `${status.warning}. ` : ""}See the log of gvfx-backup's restic task`)] : []),
   ];
 }
 

@@ -111,7 +111,7 @@ test("between base backups it takes the cluster snapshots and lists no bucket", 
 
 test("leaves the larger reserve that the plan names on the data node", async () => {
   planned("base", 2 ** 40);
-  expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("there is no room") });
+  expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("not enough disk space") });
 });
 
 test("waits for the dump, and gives up with where to look", async () => {
@@ -151,7 +151,7 @@ test("planted: objects that would fill the disk are not copied, and what is to b
   expect(await collect({ reserveBytes: 2 ** 60 })).toMatchObject({
     status: 1,
     output: expect.stringMatching(
-      /no room for the next objects .* are kept free for the servers of Nomad and Consul.*make room on this node/,
+      /not enough disk space for the next objects .* are reserved for the Nomad and Consul servers.*free disk space on this node/,
     ),
   });
   expect(existsSync(object("convex-files", "a"))).toBe(false);

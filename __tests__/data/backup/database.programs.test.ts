@@ -92,7 +92,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     folder.write("steps/plan", "backup=base\nreserveMib=999999999\n");
     expect(dump({ AWAIT_PLAN: "yes" })).toMatchObject({
       status: 1,
-      stderr: expect.stringContaining("999999999 MiB are kept free"),
+      stderr: expect.stringContaining("999999999 MiB are reserved"),
     });
   });
 
@@ -125,9 +125,9 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     });
     expect(dump()).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/does not answer the backup's role.*password authentication failed/),
+      stderr: expect.stringMatching(/does not respond to the backup's role.*password authentication failed/),
     });
-    expect(folder.step("failed")).toMatch(/^database: Postgres does not answer/);
+    expect(folder.step("failed")).toMatch(/^database: Postgres does not respond/);
     expect(dump({ BACKUP_DB_PASSWORD: "changed" }).status).toBe(0);
     expect(folder.step("failed")).toBeUndefined();
     server.roles({
@@ -194,15 +194,15 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     );
     expect(dump({ ...slow, ...full(2) })).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/pg_basebackup: only 0 MiB are free .*make room on this node/),
+      stderr: expect.stringMatching(/pg_basebackup: only 0 MiB are free .*free disk space on this node/),
     });
     expect([existsSync(join(folder.data, "postgres")), folder.step("dumped")]).toEqual([false, undefined]);
-    expect(dump(full(0)).stderr).toContain("there is no room for a copy of Postgres: only 0 MiB are free");
+    expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
   });
 
   test("a server that is not there, and a step that hangs, are said in words", () => {
     expect(dump({ POSTGRES_SERVER: `host=127.0.0.1 port=1 user=${BACKUP_ROLE}` }).stderr).toMatch(
-      /does not answer the backup's role.*: /,
+      /does not respond to the backup's role.*: /,
     );
     expect(
       dump({
@@ -212,6 +212,6 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
         ),
         STEP_SECONDS: "1",
       }).stderr,
-    ).toContain("pg_basebackup: not done after 1 s, and ended");
+    ).toContain("pg_basebackup: timed out after 1 s");
   });
 });

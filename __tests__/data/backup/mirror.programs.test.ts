@@ -244,7 +244,7 @@ for (const [name, runtime] of [
       const until = stage.until();
       await stage.put("no-room");
       stage.start(Number.MAX_SAFE_INTEGER);
-      await eventually("the refusal", () => stage.output.includes("there is no room"));
+      await eventually("the refusal", () => stage.output.includes("not enough disk space"));
       await sleep(200);
       expect(stage.until()).toBe(until);
       await stage.stop();

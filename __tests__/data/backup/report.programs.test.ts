@@ -164,10 +164,10 @@ test("the second copy's recovery point moves only when a copy was made, and goes
   folder.remove();
   folder = new RunFolder();
   stored();
-  folder.write("steps/copy-failed", "no second copy in S3: refused\n");
+  folder.write("steps/copy-failed", "no off-site copy in S3: refused\n");
   services.variable!.Items.copied = "2025-12-31T00:00:00Z";
   await report({ copies: true });
-  expect(status()).toMatchObject({ copied: "2025-12-31T00:00:00Z", warning: "no second copy in S3: refused" });
+  expect(status()).toMatchObject({ copied: "2025-12-31T00:00:00Z", warning: "no off-site copy in S3: refused" });
   await report({ copies: false });
   expect(status()).not.toHaveProperty("copied");
 });

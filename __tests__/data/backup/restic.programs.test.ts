@@ -33,7 +33,7 @@ describeUnless(resticMissing(), "the repository", () => {
   const snapshots = (repository: string) => task.snapshots(repository);
 
   test("is made where there is none, holds every part of a run, and is checked on the first day only", () => {
-    expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("making a new, empty one") });
+    expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("creating an empty one") });
     expect(JSON.parse(folder.step("stored")!)).toMatchObject({
       message_type: "summary",
       snapshot_id: expect.stringMatching(/^[0-9a-f]{8,}$/),
@@ -87,7 +87,7 @@ describeUnless(resticMissing(), "the repository", () => {
     writeFileSync(join(folder.root, "key"), "another key\n");
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
-      stdout: expect.stringContaining("is given the current key"),
+      stdout: expect.stringContaining("adding the current key"),
     });
     const former = join(folder.root, "former");
     writeFileSync(former, "the key\n");
@@ -101,7 +101,7 @@ describeUnless(resticMissing(), "the repository", () => {
     nextRun();
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
-      stdout: expect.not.stringContaining("is given the key"),
+      stdout: expect.not.stringContaining("adding the current key"),
     });
   });
 
@@ -175,9 +175,7 @@ describeUnless(resticMissing(), "the repository", () => {
     fill("two");
     expect(store({ ...s3(), KEEP_LAST: "9" }).status).toBe(0);
     expect([folder.step("check-failed"), onVolume("damaged")]).toEqual([
-      expect.stringMatching(
-        new RegExp(`^part ${part} of 7 of the repository is damaged, and nothing is taken away any more`),
-      ),
+      expect.stringMatching(new RegExp(`^part ${part} of 7 of the repository is damaged, so pruning is suspended`)),
       part,
     ]);
     const before = [snapshots(local()).length, snapshots(copyAt()).length];
@@ -196,9 +194,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(store({ ...hanging("check"), KEEP_LAST: "1", RUN_SECONDS: "0" }).status).toBe(0);
     expect([onVolume("damaged"), folder.step("check-failed")]).toEqual([
       part,
-      expect.stringMatching(
-        /could not be checked in this run.*\n.*was found damaged, and is not yet found sound again/,
-      ),
+      expect.stringMatching(/could not be checked in this run.*\n.*was found damaged and has not passed a check since/),
     ]);
     put(sound);
     nextRun();
@@ -258,7 +254,7 @@ describeUnless(resticMissing(), "the repository", () => {
     const env = { PATH: `${bin}:${process.env.PATH}` };
     expect(store(env)).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining("taking away the lock of a run that was killed"),
+      stderr: expect.stringContaining("removing the lock of a run that was killed"),
     });
     expect(snapshots(local())).toHaveLength(2);
     nextRun();
@@ -283,7 +279,7 @@ describeUnless(resticMissing(), "the repository", () => {
     });
     expect(store({ PATH: `${bin}:${process.env.PATH}` })).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/only 0 MiB are free .*1 MiB are kept free.*make room/),
+      stderr: expect.stringMatching(/only 0 MiB are free .*1 MiB are reserved.*free disk space/),
     });
     expect(folder.step("stored")).toBeUndefined();
   });
@@ -341,6 +337,6 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(existsSync(join(folder.data, "steps/stored"))).toBe(true);
     writeFileSync(copyAt(), "a file in its place");
     expect(store(s3()).status).toBe(0);
-    expect(folder.step("copy-failed")).toContain("no second copy in S3: ");
+    expect(folder.step("copy-failed")).toContain("no off-site copy in S3: ");
   });
 });

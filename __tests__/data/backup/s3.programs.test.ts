@@ -123,7 +123,7 @@ describeUnless(missing(), "the second copy in S3", () => {
     expect([status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
       0,
       undefined,
-      expect.stringMatching(/no second copy in S3: .*signature/i),
+      expect.stringMatching(/no off-site copy in S3: .*signature/i),
     ]);
     expect(JSON.parse(fromS3("snapshots", "--json").stdout)).toHaveLength(2);
   }, 120_000);

@@ -25,7 +25,7 @@ keep_cluster() {
 }
 
 keep() {
-  read_agent || fail "the former Nomad agent does not answer, so it was not changed. Fix: journalctl -u $(former_unit) -n 50"
+  read_agent || fail "the former Nomad agent does not respond, so it was not changed. Fix: journalctl -u $(former_unit) -n 50"
   # What an earlier adoption kept stays available.
   [ ! -e "$kept/restored" ] || mv "$kept" "$kept.$(date +%Y%m%d%H%M%S)"
   mkdir -p "$kept"

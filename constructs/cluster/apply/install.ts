@@ -19,7 +19,7 @@ program_ready() { # NAME VERSION URL SHA256
     say "downloads $1 $2"
     # Ten minutes: 200 MB on a slow line. Three tries, because a proxy's hiccup is no reason to wake anybody.
     curl --fail --silent --show-error --location --retry 3 --connect-timeout 15 --max-time 600 --output "$archive.part" "$3" ||
-      fail "$1 $2 could not be downloaded from $3; nothing was changed. Give the node a way out, or copy the archive to $archive on the node, and deploy again."
+      fail "$1 $2 could not be downloaded from $3; nothing was changed. Give the node internet access, or copy the archive to $archive on the node, and deploy again."
     mv -f "$archive.part" "$archive"
   fi
   sum=$(sha256sum "$archive" | cut -d ' ' -f 1)

@@ -24,7 +24,7 @@ fi
 [ "$mode" != turn ] || [ -z "$former" ] ||
   fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md"
 if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed; then
-  say "runs in its cluster; changes are for its turn"
+  say "is already in its cluster; changes wait for the rolling restart"
   exit 0
 fi
 
@@ -67,14 +67,14 @@ if files_of gvfx-egress >/dev/null; then
     systemctl daemon-reload
     systemctl enable --quiet gvfx-egress
     systemctl restart gvfx-egress ||
-      fail "the way out by an exit node did not start; Nomad was not touched. On this node: journalctl -u gvfx-egress -n 50. Then deploy foundation again"
+      fail "egress through an exit node did not start; Nomad was not touched. On this node: journalctl -u gvfx-egress -n 50. Then deploy foundation again"
     remember gvfx-egress 1
   fi
 elif [ -e "$egress_program" ]; then
   systemctl disable --quiet --now gvfx-egress || true
   "$egress_program" remove || true
   rm -f "$egress_program" "$egress_unit" "$state/gvfx-egress"
-  say "leaves by its own way again"
+  say "uses direct egress again"
 fi
 
 [ "$existing_consul" = yes ] || apply_consul

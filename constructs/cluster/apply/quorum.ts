@@ -49,7 +49,7 @@ shortage() {
   case $leader in
     *:*) ;;
     *)
-      printf 'no leader is known here'
+      printf 'this server has no leader'
       return
       ;;
   esac
@@ -90,7 +90,7 @@ await_spare() {
 await_answer() {
   deadline=$(($(date +%s) + answer_wait))
   until get --output /dev/null "https://$address:$http_port/v1/status/peers?stale"; do
-    systemctl is-active --quiet nomad || fail "Nomad stopped right after its start; no further node was touched. On this node: journalctl -u nomad -n 50. Then deploy foundation again"
+    systemctl is-active --quiet nomad || fail "Nomad stopped right after it started; no further node was touched. On this node: journalctl -u nomad -n 50. Then deploy foundation again"
     [ "$(date +%s)" -lt "$deadline" ] ||
       fail "Nomad runs, but for $answer_wait s it has not answered on https://$address:$http_port; no further node was touched. On this node: journalctl -u nomad -n 50. Usual causes: another program has the port, or the certificate lacks $address. Then deploy foundation again"
     sleep "$poll"
