@@ -133,7 +133,7 @@ describe("rounds are close enough for every trigger", () => {
 
   test("a window that cannot hold the samples fails synth, with what to do", () => {
     expect(() => guardianSettings(withTrigger("rlErrorRatio", Duration.seconds(9), 10), places)).toThrow(
-      /rlErrorRatio needs 10 samples in 9s.*inconclusive for ever.*lower minimumSamples/,
+      /rlErrorRatio needs 10 samples in 9s.*always be inconclusive.*lower minimumSamples/,
     );
   });
 });
