@@ -178,6 +178,6 @@ describeWithHaproxy("the gateway as it runs", () => {
 
   test("while its admin socket stays away HAProxy may hold an old switch: it is ended, so its restart reads the file", async () => {
     await expect(gateways.deaf.ended).resolves.not.toBe(0);
-    expect(gateways.deaf.log).toContain("has not answered its admin socket");
+    expect(gateways.deaf.log).toContain("has not responded on its admin socket");
   });
 });

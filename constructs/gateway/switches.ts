@@ -63,13 +63,13 @@ apply_switches() {
     if [ -z "$key" ] || [[ $now == *" $key $value"$'\\n'* ]]; then continue; fi
     # It becomes part of a command.
     if [[ ! $value =~ ^[a-z]+$ ]]; then
-      if [ "$refused" != "$value" ]; then echo "gateway: $key stays as it is: '$value' is not one word; write the Consul key again" >&2; fi
+      if [ "$refused" != "$value" ]; then echo "gateway: $key is unchanged: '$value' is not one word; write the Consul key again" >&2; fi
       refused=$value
       continue
     fi
     ask "set map ${SWITCHES_MAP} $key $value" || return 1
     if [ -n "\${answer//[[:space:]]/}" ]; then
-      echo "gateway: HAProxy did not take $key $value: $answer" >&2
+      echo "gateway: HAProxy rejected $key $value: $answer" >&2
       return 1
     fi
     echo "gateway: $key is now $value"
@@ -87,7 +87,7 @@ while kill -0 "$child" 2>/dev/null; do
     looked=$SECONDS
     if apply_switches; then failed=0; else failed=$((failed + 1)); fi
     if [ "$failed" -ge ${LOOKS_BEFORE_RESTART} ]; then
-      echo "gateway: HAProxy has not answered its admin socket ${LOOKS_BEFORE_RESTART} times and may hold an old switch: it is restarted" >&2
+      echo "gateway: HAProxy has not responded on its admin socket ${LOOKS_BEFORE_RESTART} times and may hold an old switch: restarting it" >&2
       stop KILL
     fi
   fi

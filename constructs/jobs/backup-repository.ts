@@ -192,9 +192,9 @@ maintain() { # yes: the run's last work; no: a base backup is waiting
   within_interval
   [ "$patient" = no ] || check
   [ ! -e "$damaged" ] || return 0
-  expire_local 2>"$errors" || warn check-failed "old backups cannot be taken away, and the volume will fill up"
+  expire_local 2>"$errors" || warn check-failed "old backups cannot be pruned, and the volume will fill up"
   if [ "$patient" = yes ] && [ -n "\${S3_REPOSITORY:-}" ] && [ ! -e "$steps/copy-failed" ]; then
-    in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be taken away from S3"
+    in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
   fi
 }
 `;

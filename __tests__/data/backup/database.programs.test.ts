@@ -151,7 +151,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     expect([status, stderr]).toEqual([
       1,
       expect.stringMatching(
-        /pg_basebackup is of version 12\.4 and the server of \d+\.\d+: an older one cannot copy it; give .* the same image \(images\.lock\.json, postgres\)/,
+        /pg_basebackup 12\.4 is older than the server \(\d+\.\d+\) and cannot back it up\. Fix: give .* the same image \(images\.lock\.json, postgres\)/,
       ),
     ]);
     expect(folder.step("dumped")).toBeUndefined();
