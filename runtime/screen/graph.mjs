@@ -49,6 +49,8 @@ export function drawGraph({ title, by, unit, limit }, found, events, { from, to,
   const options = {
     width: place.clientWidth,
     height: 160,
+    // Room for half of the last time label.
+    padding: [10, 30, 0, 0],
     cursor: { sync: { key: "time" } },
     // From zero, so that a small change does not look large.
     scales: { y: { range: (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]) } },
@@ -68,7 +70,7 @@ export function drawGraph({ title, by, unit, limit }, found, events, { from, to,
         label,
         stroke: COLOURS[index % COLOURS.length],
         width: 1.5,
-        points: { show: false },
+        points: { size: 3 },
         value: (/** @type {uPlot} */ _, /** @type {number | null} */ value) => (value === null ? "" : format(value)),
         ...(stepped ? { paths: stepped } : {}),
       })),
