@@ -165,7 +165,7 @@ job "gvfx-backup" {
           tool=$(pg_basebackup --version)
           tool=$${tool##*) }
           tool=$${tool%% *}
-          [ "$${tool%%.*}" -ge "$${server%%.*}" ] || fail "pg_basebackup is of version $tool and the server of $server: an older one cannot copy it; give the job of Postgres and the backup the same image (images.lock.json, postgres), then deploy data-plane"
+          [ "$${tool%%.*}" -ge "$${server%%.*}" ] || fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
           run "Postgres did not report its system identifier" ask "IDENTIFY_SYSTEM" >"$steps/system"
           identity=$(head -n 1 "$steps/system")
           run "not enough disk space for a copy of Postgres" room "$data"
@@ -679,9 +679,9 @@ job "gvfx-backup" {
             within_interval
             [ "$patient" = no ] || check
             [ ! -e "$damaged" ] || return 0
-            expire_local 2>"$errors" || warn check-failed "old backups cannot be taken away, and the volume will fill up"
+            expire_local 2>"$errors" || warn check-failed "old backups cannot be pruned, and the volume will fill up"
             if [ "$patient" = yes ] && [ -n "$${S3_REPOSITORY:-}" ] && [ ! -e "$steps/copy-failed" ]; then
-              in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be taken away from S3"
+              in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
             fi
           }
           streams=$BACKUP_MOUNT/stream
@@ -862,7 +862,7 @@ job "gvfx-backup" {
           new_step
           if [ ! -e "$local/config" ]; then
             echo "restic: there is no repository on this volume yet; creating an empty one"
-            run "a repository cannot be made on the backup volume" create_local
+            run "a repository cannot be created on the backup volume" create_local
             : >"$steps/new-repository"
           fi
           run "the repository on the backup volume does not open with the current key (ops/backup)" open_repository "$steps/config"

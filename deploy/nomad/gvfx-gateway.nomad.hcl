@@ -400,13 +400,13 @@ job "gvfx-gateway" {
               if [ -z "$key" ] || [[ $now == *" $key $value"$'\n'* ]]; then continue; fi
               # It becomes part of a command.
               if [[ ! $value =~ ^[a-z]+$ ]]; then
-                if [ "$refused" != "$value" ]; then echo "gateway: $key stays as it is: '$value' is not one word; write the Consul key again" >&2; fi
+                if [ "$refused" != "$value" ]; then echo "gateway: $key is unchanged: '$value' is not one word; write the Consul key again" >&2; fi
                 refused=$value
                 continue
               fi
               ask "set map /local/switches.map $key $value" || return 1
               if [ -n "$${answer//[[:space:]]/}" ]; then
-                echo "gateway: HAProxy did not take $key $value: $answer" >&2
+                echo "gateway: HAProxy rejected $key $value: $answer" >&2
                 return 1
               fi
               echo "gateway: $key is now $value"
@@ -424,7 +424,7 @@ job "gvfx-gateway" {
               looked=$SECONDS
               if apply_switches; then failed=0; else failed=$((failed + 1)); fi
               if [ "$failed" -ge 10 ]; then
-                echo "gateway: HAProxy has not answered its admin socket 10 times and may hold an old switch: it is restarted" >&2
+                echo "gateway: HAProxy has not responded on its admin socket 10 times and may hold an old switch: restarting it" >&2
                 stop KILL
               fi
             fi

@@ -253,6 +253,6 @@ describe("a system job that failed", () => {
 
   test("makes gvfx why exit with 1, and without it all is well", async () => {
     await why("a dead system job", ["gvfx-gateway"], here());
-    await why("all is well", ["gvfx-quiet"], here());
+    await why("healthy", ["gvfx-quiet"], here());
   });
 });

@@ -46,10 +46,10 @@ test("exit status by the worst verdict, and a report beside the table", async ()
     out: expect.stringMatching(/check 0 +ok\n[^]*2026-01-01T12-00-00\/report\.html$/),
   });
   expect(await smoke([pass("ok"), inconclusive("unseen", "look")])).toMatchObject({ status: 3 });
-  expect(await smoke([fail("bad", "mend it"), inconclusive("unseen", "look")], "--side", "legacy")).toMatchObject({
+  expect(await smoke([fail("bad", "fix it"), inconclusive("unseen", "look")], "--side", "legacy")).toMatchObject({
     status: 1,
     sides: ["legacy"],
-    out: expect.stringContaining("mend it"),
+    out: expect.stringContaining("fix it"),
   });
   expect(JSON.parse((await smoke([pass("ok")], "--json")).out)).toMatchObject({
     name: "smoke",

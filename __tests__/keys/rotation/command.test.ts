@@ -169,7 +169,7 @@ test("an interrupt ends it between two steps, and the same command goes on", asy
 test("planted: by pull requests, an authority's file that is stale stops the step that would use the next one", async () => {
   await rotate("authority", "--write-only");
   authorityIsStale = true;
-  await scene("an authority's file that is stale", "authority", "--write-only");
+  await scene("a stale CA file", "authority", "--write-only");
   expect(file.rotation.authority).toEqual({ accepted: [1, 2], used: 1 });
 });
 

@@ -79,7 +79,7 @@ test.each(["exchange account", "- PORT: 8787", "two words=x"])(
 );
 
 test.each<[string, string | Buffer]>([
-  ["a value that goes on in the next line", "API_TOKEN=legacy-\ntoken-1\n"],
+  ["a value that continues on the next line", "API_TOKEN=legacy-\ntoken-1\n"],
   ["a value in a word processor's quotes", "API_TOKEN=\u201Clegacy-token-1\u201D\n"],
   ["a value with an invisible character of a web page", "API_TOKEN=legacy-\u200Btoken-1\n"],
   ["a value that a shell has, and others take for a comment", "API_TOKEN=#legacy\n"],

@@ -245,7 +245,7 @@ test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comm
 test("planted: beside a copy that is not well nothing is written or restarted", async () => {
   jobs.copiesOf.get(JOBS.frontend)![0].wellAt = Infinity;
   const before = vault.field("API_TOKEN");
-  const status = await scene("beside a copy that is not well", ["rotate", "API_TOKEN"]);
+  const status = await scene("with an unhealthy replica", ["rotate", "API_TOKEN"]);
   expect([status, jobs.stopped, vault.field("API_TOKEN")]).toEqual([2, [], before]);
 });
 

@@ -29,7 +29,7 @@ test("all checks pass, or every one that does not is named with what mends it", 
 
 test("no check at all passes nothing, and more than a few are counted", () => {
   expect(foldChecks([], "gvfx doctor").verdict).toBe("inconclusive");
-  const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "mend it")));
+  const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
   expect(foldChecks(many, "gvfx doctor")).toMatchObject({
     detail: expect.stringMatching(/^9 of 9 .*check 5: bad; .*\b3\b/),
     mend: expect.stringMatching(/^mend it.*gvfx doctor$/),

@@ -81,13 +81,13 @@ describe("a gate that does not pass holds", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
     "%s: %s",
     async (id, verdict) => {
-      world.outcomes.set(id, { verdict, detail: "not so", mend: "mend it" });
+      world.outcomes.set(id, { verdict, detail: "not so", mend: "fix it" });
       expect(await run(ledger, world)).toEqual({
         outcome: "stopped",
         step: id,
         verdict,
         detail: "not so",
-        mend: "mend it",
+        mend: "fix it",
         acceptable: verdict === "inconclusive" && id === "smoke",
       });
       const index = FORWARD.findIndex((step) => step.id === id);

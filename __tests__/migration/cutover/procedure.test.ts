@@ -12,7 +12,7 @@ beforeEach(() => {
   world = new FakeWorld();
 });
 
-const FAIL: Outcome = { verdict: "fail", detail: "planted", mend: "mend it" };
+const FAIL: Outcome = { verdict: "fail", detail: "planted", mend: "fix it" };
 const LEGACY_SERVES = { owner: "legacy", traffic: "legacy", sections: "closed" };
 const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
 /** What may be changed before the worker was given: nothing, but for the legacy worker. */
@@ -48,7 +48,7 @@ test("there, back, there and back with the data", async () => {
 describe("planted: a gate that should hold does, before harm", () => {
   /** The step that must stop it, what is planted, and what may be so by then. */
   const faults: readonly (readonly [string, string, (world: FakeWorld) => void, readonly string[]])[] = [
-    ["preflight", "a node is not well", (w) => (w.planted.doctor = FAIL), []],
+    ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
     [
       "deployed",
       "a stack has a pending change",

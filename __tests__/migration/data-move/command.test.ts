@@ -93,7 +93,7 @@ test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-nu
 );
 
 test("a dry run is not one that goes on", () =>
-  operator.reads("a dry run that goes on", "move", "--resume", "--dry-run"));
+  operator.reads("a dry run with --resume", "move", "--resume", "--dry-run"));
 
 test("mixed numbers are accepted by the whole move, also when it is taken up or goes back", async () => {
   world.faults.importLoses = "trades";
