@@ -32,7 +32,7 @@ test("no check at all passes nothing, and more than a few are counted", () => {
   const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
   expect(foldChecks(many, "gvfx doctor")).toMatchObject({
     detail: expect.stringMatching(/^9 of 9 .*check 5: bad; .*\b3\b/),
-    mend: expect.stringMatching(/^mend it.*gvfx doctor$/),
+    mend: expect.stringMatching(/^fix it.*gvfx doctor$/),
   });
 });
 
