@@ -15,7 +15,7 @@ export function laptopLost(env: Environment, gvfx: string): Runbook {
     ],
     check: [
       KIT_NOTE,
-      "The kit does not hold your own [credentials](../../README.md#your-own-platform): " +
+      "The kit does not hold your own [credentials](../../README.md#prerequisites): " +
         "Tailscale, an SSH key that the nodes accept, and the tokens of Consul, Vault and the providers.",
     ],
     action: [

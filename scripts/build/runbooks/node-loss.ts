@@ -12,7 +12,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
     name: "node-loss",
     title: "A node is lost",
     symptom: [
-      "`gvfx status` reports a node as down, and for an app node the guardian pages with `node:<name>`. Nomad marks it after 10 to 15 seconds of silence.",
+      "`gvfx status` reports a node as down, and for an app node the guardian pages with `node:<name>`. Nomad marks it after 11 to 16 seconds of silence.",
       [
         "- API, frontend and RL service keep a replica on the other app node.",
         "- If the node ran the worker, trading stops until failover, which needs Nomad's and Consul's quorums, and Vault if used. A Consul leader election restarts the lease's TTL and delays failover.",
@@ -38,7 +38,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         title: "check the worker",
         proves: "trading and ingestion continue",
         normal:
-          "after the [failover time](../reference/measured.md), a worker on the remaining app node holds the lease",
+          "after the [failover time](../design/worker.md#failover-times), a worker on the remaining app node holds the lease. None starts while the data node is down",
         look: [`${gvfx} lease status`],
         otherwise: [
           `Find out why it did not start: ${code(`${gvfx} why gvfx-worker`)}.`,

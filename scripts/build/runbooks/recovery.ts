@@ -10,7 +10,7 @@ export const KIT_NOTE =
 /** For a cluster whose stored tokens may be lost with it. */
 export function firstDeployCredentials(gvfx: string): string {
   return (
-    "Export the credentials of a [first deploy](../../README.md#your-own-platform), with Consul's management token. Then set the addresses: " +
+    "Export the credentials of a [first deploy](../../README.md#prerequisites), with Consul's management token. Then set the addresses: " +
     code(`eval "$(${silent(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT`) +
     ". With HCP Terraform, export foundation's `management-token` as `NOMAD_TOKEN`."
   );

@@ -12,7 +12,7 @@ export const terraformIn = (env: Environment, stack: string): string =>
 export function credentials(env: Environment, gvfx: string): [string, string] {
   return [
     "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +
-      "also need the credentials of a [first deploy](../../README.md#your-own-platform); " +
+      "also need the credentials of a [first deploy](../../README.md#prerequisites); " +
       "`deploy foundation` needs that Consul token instead.",
     [
       "```sh",

@@ -25,7 +25,7 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
       "No Nomad server is left. Consul, Vault, the registry and the laptop may be lost too. **Open positions stay at the exchange; manage them there.**",
     ],
     check: [
-      "You need the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit; without one, see [nomad-servers-lost.md](nomad-servers-lost.md). " +
+      "You need the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit; without a kit, see [nomad-servers-lost.md](nomad-servers-lost.md). " +
         "The rebuilt platform keeps its CA and secrets, Convex's admin key included. The RPO is one `interval` plus one run.",
       KIT_NOTE,
     ],
