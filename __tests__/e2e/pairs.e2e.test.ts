@@ -218,7 +218,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(isSource(output.trim(), moveSettings(environment))).toBe(true);
     expect(
       (await gvfxData(["diff", join(MOVES, moves(MOVES)[0], "legacy.zip"), "--against", "legacy"], [0, 1])).said,
-    ).not.toMatch(/trades .*removed/);
+    ).not.toMatch(/^ *\w*trades +[\d,]+ +[1-9]/m);
     expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
   }, 600_000);
 });

@@ -112,7 +112,8 @@ describeUnless(labMissing(), "total loss", () => {
     // Stands for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
     for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
       cpSync(join(FOLDER, "first", file), file, { recursive: true });
-    expect(await operator.awaitChecks(compare.look, 120)).not.toMatch(/will be|to add/);
+    const diff = await operator.awaitChecks(compare.look, 120);
+    for (const stack of ["foundation", "data-plane", "app", "cutover"]) expect(diff).toContain(`${stack}: no change`);
     expect(await operator.run(`${GVFX} deploy`)).not.toContain("deployed in");
     expect(await kitState(operator)).toBe("current");
     rmSync(join(FOLDER, "first"), { recursive: true });

@@ -43,7 +43,7 @@ export class AutoRollback {
     if (!this.settings.legacyHealthUrl) return "";
     return this.settings.mode === "act"
       ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert reports the outcome."
-      : "Roll back the cutover: stop Nomad's worker, start the legacy worker, then switch traffic. Fix: gvfx cutover roll-back";
+      : "Roll back the cutover: hand the worker over to legacy, then switch traffic. Fix: gvfx cutover roll-back";
   }
 
   /**

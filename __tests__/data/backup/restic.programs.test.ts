@@ -51,7 +51,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect([folder.step("checked"), folder.step("check-failed")]).toEqual(["", undefined]);
     expect(readdirSync(join(task.volume, "manifests"))).toEqual([`${snapshot.id}.json`]);
     nextRun();
-    expect(store()).toMatchObject({ status: 0, stdout: expect.not.stringContaining("making a new") });
+    expect(store()).toMatchObject({ status: 0, stdout: expect.not.stringContaining("creating an empty one") });
     expect(folder.step("checked")).toBeUndefined();
   });
 

@@ -317,7 +317,7 @@ function notes(
     );
   if (silent.length > 0)
     list.push(
-      `${silent.map(({ name }) => name).join(" and ")} is unreachable; if it returns with its old data it must not start the data plane: power it off, or deploy data-plane before it returns`,
+      `${silent.map(({ name }) => name).join(" and ")} ${silent.length === 1 ? "is" : "are"} unreachable; if it returns with its old data it must not start the data plane: power it off, or deploy data-plane before it returns`,
     );
   return list;
 }

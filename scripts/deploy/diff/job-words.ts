@@ -82,8 +82,8 @@ const RULES: readonly Rule[] = [
     ({ before, after }, [, file]) => templateWords(file, before, after).map((text) => ({ text })),
   ],
   [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
-  // People read it where the job is defined.
-  [/^Meta\/rationale$/, nothing],
+  // Nomad replaces a job's allocations when its Meta changes.
+  [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
   [
     /^(KillTimeout|ShutdownDelay)$/,
     (leaf, [, key]) => time(key === "KillTimeout" ? "kill timeout" : "shutdown delay")(leaf),
