@@ -62,7 +62,6 @@ const time =
     `${what} ${nanoseconds(before)} to ${nanoseconds(after)}`;
 const nanoseconds = (value: unknown): string =>
   typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : valueText(value);
-const nothing = (): Sentence[] => [];
 
 /** The first that matches says it. Keys joined by "/", from the task or the group on. */
 const RULES: readonly Rule[] = [
