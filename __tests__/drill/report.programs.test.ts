@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { drillPage } from "../../scripts/drill/report/page";
-import { CHROMIUM, launchChromium } from "../deploy/preview/chromium";
+import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { exampleReport } from "./report-example";
 
 const FOLDER = join("dist", "drill-example");

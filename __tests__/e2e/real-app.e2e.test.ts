@@ -10,7 +10,7 @@ import { appSourceOf, builtImages } from "../../scripts/lab/app-source";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { CHROMIUM, launchChromium } from "../deploy/preview/chromium";
+import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { describeUnless } from "../systems/terraform/terraform";
 import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace } from "./lab-fixture";
 

@@ -5,7 +5,7 @@ import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
 import { previewPage } from "../../../scripts/deploy/preview/page";
 import { colocated } from "../../environments/colocated";
-import { CHROMIUM, launchChromium } from "./chromium";
+import { CHROMIUM, launchChromium } from "../../../scripts/build/screenshot/chromium";
 import { LONG_NAMES, modelOf } from "./platform";
 
 /** Where an operator finds the pictures beside the page. */

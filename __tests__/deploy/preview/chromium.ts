@@ -1,1 +1,0 @@
-export { CHROMIUM, launchChromium } from "../../../scripts/build/screenshot/chromium";
