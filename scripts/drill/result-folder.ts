@@ -1,7 +1,8 @@
 /** Where a drill keeps what it found: written anew after each run of a case, so an interrupted one can go on. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
+import { replaceFile } from "../systems/replace-file";
 import type { DrillReport } from "./result";
 
 export const DRILL_FOLDER = ".gvfx/lab/drill";
@@ -46,10 +47,7 @@ export class ResultFolder {
     return JSON.parse(readFileSync(file, "utf8")) as DrillReport;
   }
 
-  /** Whole or not at all. */
   write(report: DrillReport): void {
-    const file = join(this.path, RESULT);
-    writeFileSync(`${file}.new`, `${JSON.stringify(report, null, 1)}\n`);
-    renameSync(`${file}.new`, file);
+    replaceFile(join(this.path, RESULT), `${JSON.stringify(report, null, 1)}\n`);
   }
 }

@@ -1,17 +1,8 @@
 /** Writes a kit's files. All conflicts are found before the first write. */
-import {
-  copyFileSync,
-  chmodSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { dirname, isAbsolute } from "node:path";
+import { copyFileSync, chmodSync, constants, existsSync, readFileSync } from "node:fs";
+import { isAbsolute } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
+import { replaceFile } from "../../systems/replace-file";
 import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import type { Kit } from "./archive";
@@ -35,13 +26,13 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
     if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
     if (isAbsolute(path)) requireNamedPath(path, environment);
     if (found === "absent") {
-      writePrivately(path, content);
+      replaceFile(path, content, { secret: true });
       return `written    ${path}`;
     }
     const former = `${path}.before-kit-${stamp}`;
     copyFileSync(path, former, constants.COPYFILE_EXCL);
     chmodSync(former, 0o600);
-    writePrivately(path, content);
+    replaceFile(path, content, { secret: true });
     return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
   });
 }
@@ -73,16 +64,4 @@ function requireNamedPath(path: string, environment: () => Environment): void {
     `${path} was not written: it is outside this folder, and ${why}. The kit's files inside this folder are restored.\n` +
       `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/recovery-kit.md)`,
   );
-}
-
-/** By a rename, so that a killed restore leaves no half of a state. */
-export function writePrivately(path: string, content: Uint8Array | string): void {
-  const temporary = `${path}.${process.pid}.tmp`;
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  try {
-    writeFileSync(temporary, content, { mode: 0o600, flag: "wx", flush: true });
-    renameSync(temporary, path);
-  } finally {
-    rmSync(temporary, { force: true });
-  }
 }

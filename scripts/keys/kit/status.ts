@@ -10,10 +10,10 @@ import { errorMessage } from "../../command/format";
 import { gvfxFor } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import type { Connection } from "../../systems/connection";
+import { replaceFile } from "../../systems/replace-file";
 import type { Kit, KitSecrets } from "./archive";
 import { listLedger } from "./cutover";
 import { isStateFile, parseState, readKitFiles } from "./files";
-import { writePrivately } from "./restore-files";
 import { readSecrets } from "./secrets";
 
 export interface KitStatus {
@@ -81,7 +81,7 @@ export function recordKit({ environment, createdAt, files, secrets, cutover }: K
     secrets: digestSecrets(secrets),
     ledger: digestLedger(Object.keys(cutover.ledger)),
   };
-  writePrivately(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`);
+  replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
 export const createKitCommand = ({ name }: Pick<Environment, "name">): string => `${gvfxFor(name)} kit create FILE`;

@@ -1,10 +1,10 @@
 /** The environment's files that a rotation keeps: which generations are in use, and the authority. */
-import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync } from "node:fs";
 import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { gvfxFor } from "../../command/invocation";
+import { replaceFile } from "../../systems/replace-file";
 import type { Deployer } from "../../systems/terraform/terraform";
 import type { RotationFile } from "./shared-keys";
 
@@ -12,7 +12,7 @@ export function rotationFile({ nomad: { rotationFile: path } }: Environment): Ro
   return {
     path,
     read: () => (existsSync(path) ? parseRotation(readText(path), path) : FIRST_GENERATIONS),
-    write: (rotation) => writeAtomically(path, `${JSON.stringify(rotation, null, 2)}\n`),
+    write: (rotation) => replaceFile(path, `${JSON.stringify(rotation, null, 2)}\n`),
   };
 }
 
@@ -27,16 +27,8 @@ export async function writeCaFile(
       `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxFor(name)} deploy foundation`,
     );
   if (existsSync(authorityFile) && pemOf(readText(authorityFile)) === pemOf(pem)) return false;
-  writeAtomically(authorityFile, pem);
+  replaceFile(authorityFile, pem);
   return true;
-}
-
-/** A killed command must not leave half a file, which every later synth would refuse. */
-function writeAtomically(path: string, text: string): void {
-  const temporary = `${path}.${process.pid}.tmp`;
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(temporary, text);
-  renameSync(temporary, path);
 }
 
 /** Whether the file is in use, and holds something else than what is deployed. */

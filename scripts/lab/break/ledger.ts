@@ -1,10 +1,11 @@
 /** The lab's faults, on disk. Each is written before it begins and removed after its heal, so a crash loses none. */
-import { mkdirSync, readFileSync, renameSync, rmdirSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
+import { replaceFile } from "../../systems/replace-file";
 import { LARGEST_PACKET } from "./network";
 
 /** Faults that last until they are healed, in the order of healing. */
@@ -85,9 +86,7 @@ export class Ledger {
     const lock = `${this.file}.lock`;
     while (!take(lock)) await pause(LOCK_RETRY.milliseconds);
     try {
-      const next = `${this.file}.new`;
-      writeFileSync(next, `${JSON.stringify({ version: 1, broken: how(this.read()) }, null, 2)}\n`);
-      renameSync(next, this.file);
+      replaceFile(this.file, `${JSON.stringify({ version: 1, broken: how(this.read()) }, null, 2)}\n`);
     } finally {
       rmdirSync(lock);
     }

@@ -1,8 +1,8 @@
 /** Files with which the system's ssh logs in to the lab's machines, host keys pinned. */
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
+import { replaceFile } from "../replace-file";
 import { labAccess, type LabAccess } from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
 
@@ -37,12 +37,10 @@ export function knownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAcces
 /** Writes key and known hosts, and returns ssh's options for them. */
 export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): string[] {
   const folder = resolve(SSH_FOLDER);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
-  // Recreate it: an existing file keeps its mode, and ssh refuses a key that others can read.
-  rmSync(key, { force: true });
-  writeFileSync(key, access.sshPrivateKey, { mode: 0o600 });
-  writeFileSync(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));
+  // An ssh process of this or another command may be reading them.
+  replaceFile(key, access.sshPrivateKey, { secret: true });
+  replaceFile(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));
   return ["-i", key, "-o", "IdentitiesOnly=yes", "-o", `UserKnownHostsFile=${hosts}`];
 }
 

@@ -1,7 +1,8 @@
 /** Variables with which Terraform logs in to a lab's machines. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
+import { replaceFile } from "../replace-file";
 import { controlServerKey, labAccess, stackOutputs } from "./credentials";
 
 /** One copy of each provider for all five stacks, where no mirror is configured. */
@@ -58,7 +59,6 @@ export function credentials(env: Environment, stack: string): Record<string, str
 /** A PEM file for programs that take no text; its path. */
 export function writeCa(name: string, pem: string): string {
   const file = resolve(".gvfx/lab/ca", `${name}.pem`);
-  mkdirSync(resolve(".gvfx/lab/ca"), { recursive: true });
-  writeFileSync(file, pem);
+  replaceFile(file, pem);
   return file;
 }
