@@ -51,6 +51,28 @@ test("deploy/nomad holds exactly what --hcl adds, and standard output lists the 
   }
 });
 
+test("another environment's HCL does not replace production's", () => {
+  const read = (folder: string) => jobFiles(folder).map((file) => readFileSync(join(folder, file), "utf8"));
+  const project = mkdtempSync(join(tmpdir(), "gvfx-render-"));
+  try {
+    cpSync(committed, join(project, "deploy", "nomad"), { recursive: true });
+    const { status, stdout, stderr } = spawnSync("node", [join(root, "scripts", "gvfx.mjs"), "render", "--hcl"], {
+      cwd: project,
+      encoding: "utf8",
+      env: { ...process.env, GVFX_ENV: "staging" },
+    });
+    expect({ status, stderr }).toEqual({
+      status: 0,
+      stderr: expect.stringContaining("nomad.staging/gvfx-api.nomad.hcl"),
+    });
+    expect(stdout).toContain("deploy/nomad/gvfx-api.nomad.json");
+    expect(read(join(project, "deploy", "nomad"))).toEqual(read(committed));
+    expect(read(join(project, "deploy", "nomad.staging"))).not.toEqual(read(committed));
+  } finally {
+    rmSync(project, { recursive: true });
+  }
+});
+
 test("a reader that stops early, as head does, breaks nothing off", () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   try {

@@ -7,12 +7,15 @@ import { jobsOf } from "../../contracts/services";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { renderJob, stableJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
+import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { imageLock } from "../../environments/files";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
 import { collectFileReferences } from "./hcl/file-references";
 import { renderJobHcl } from "./hcl/job";
+
+const JOB_FOLDER = "deploy/nomad";
 
 function renderJobs(environment: Environment): ApiJob[] {
   const lock = imageLock(environment);
@@ -26,13 +29,14 @@ function renderJobs(environment: Environment): ApiJob[] {
 export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
   return declareExitCodes(new Command("render"), { onError: EXIT.failed })
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
-    .option("--out <folder>", "output folder", "deploy/nomad")
-    .option("--hcl", "also write <job>.nomad.hcl")
+    .option("--out <folder>", `output folder (default: "${JOB_FOLDER}")`)
+    .option("--hcl", `also write <job>.nomad.hcl; except for production, by default to ${JOB_FOLDER}.<environment>`)
     .action(
       createActionFactory(
         environment,
         io,
-      )(({ env, write, say }, { out, hcl }: { readonly out: string; readonly hcl?: boolean }) => {
+      )(({ env, write, say }, { out: chosen, hcl }: { readonly out?: string; readonly hcl?: boolean }) => {
+        const out = chosen ?? JOB_FOLDER;
         mkdirSync(out, { recursive: true });
         const jobs = renderJobs(env);
         for (const job of jobs) {
@@ -41,9 +45,12 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
           write(file);
         }
         if (!hcl) return;
-        const references = collectFileReferences(out);
+        // The committed HCL is production's.
+        const hclFolder = chosen ?? (env.name === DEFAULT_ENVIRONMENT ? JOB_FOLDER : `${JOB_FOLDER}.${env.name}`);
+        mkdirSync(hclFolder, { recursive: true });
+        const references = collectFileReferences(hclFolder);
         for (const job of jobs) {
-          const file = join(out, `${job.ID}.nomad.hcl`);
+          const file = join(hclFolder, `${job.ID}.nomad.hcl`);
           writeFileSync(file, renderJobHcl(job, references));
           // Not on standard output: scripts pass those paths to `nomad job run -json`.
           say(file);
