@@ -158,7 +158,7 @@ export class FoundationStack extends PlatformStack {
 
     new TerraformOutput(this, "nomad-ca", {
       value: pki.caCertPem,
-      description: "Authority of Nomad's certificates, for NOMAD_CACERT",
+      description: "Nomad's CA certificate, for NOMAD_CACERT",
     }).overrideLogicalId("nomad-ca");
     // `terraform output -raw deployer-token`: for data-plane, app, pull requests and people. cutover writes ACL objects and needs the management token.
     for (const [role, token] of Object.entries(access.tokens))

@@ -10,7 +10,7 @@ export const TRANSCRIPTS = join(__dirname, "transcripts");
 
 /** What a command says that asks Consul what else is under way, where a test has no Consul. */
 export const WITHOUT_CONSUL = [
-  /^2> (whether .* was not seen|the claims cannot be read[^]*?may be in progress).*\n/gm,
+  /^2> (cannot check for a cutover in progress|the claims cannot be read[^]*?may be in progress).*\n/gm,
   "",
 ] as const;
 

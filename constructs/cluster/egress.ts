@@ -44,7 +44,7 @@ export function egressFiles(
 function unit({ role }: ClusterNode): string {
   const isExit = role === "witness";
   return `[Unit]
-Description=${isExit ? "Exit node for what speaks to the exchange" : "Way out for what speaks to the exchange"}
+Description=${isExit ? "Exit node for traffic to the exchange" : "Egress routing for traffic to the exchange"}
 Wants=tailscaled.service${isExit ? "" : " docker.service"}
 After=tailscaled.service${isExit ? "" : " docker.service"}
 # Before the first container that leaves by it.

@@ -39,7 +39,7 @@ function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
       .filter((dst) => isUnbounded(dst) && !(leaves && dst === "autogroup:internet"))
       .map(
         (dst) =>
-          `${name} has destination ${dst}: it would open more than the platform's nodes; name a tag (autogroup:internet only with the exit node it leaves by)`,
+          `${name} has destination ${dst}: it would open more than the platform's nodes; name a tag (autogroup:internet only through an exit node)`,
       ),
     ...grant.ip
       .filter((entry) => !CONNECTION.test(entry) && !(leaves && entry === "*"))
@@ -68,7 +68,7 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: 
   const errors = [
     ...(isUnbounded(src) || src.startsWith("autogroup:")
       ? [
-          `${name} asks for ${src}: Tailscale's tests know no wildcard, range or autogroup; ask for a tag, a group or a user`,
+          `${name} has source ${src}: Tailscale's tests accept no wildcard, range or autogroup; use a tag, a group or a user`,
         ]
       : []),
     ...(targets.length === 0 ? [`${name} asserts nothing; give it accept or deny`] : []),
@@ -76,7 +76,7 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: 
       .filter((target) => !TARGET.test(target) || target.startsWith("autogroup:"))
       .map(
         (target) =>
-          `${name} asks for "${target}": Tailscale's tests take one host and one port; write for example "tag:gvfx-app:3000"`,
+          `${name} has target "${target}": Tailscale's tests take one host and one port; write for example "tag:gvfx-app:3000"`,
       ),
   ];
   const ours = targets.filter((target) => hostOf(target) in tagOwners).length;
@@ -99,13 +99,13 @@ function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
   return [
     ...missing.map(
       (target) =>
-        `${test.src} must reach ${target} over ${test.proto}, and no grant lets it: something would not work; ` +
-        `add the path to constructs/tailnet/access-grants.ts, or take the test away`,
+        `${test.src} must reach ${target} over ${test.proto}, and no grant allows it; ` +
+        `add the path to constructs/tailnet/access-grants.ts, or remove the test`,
     ),
     ...open.map(
       ({ target, through }) =>
         `${test.src} must not reach ${target} over ${test.proto}, ` +
-        `and a grant to ${through.way} lets it (on ${through.name}): one grant to any of its tags opens a device; ` +
+        `and a grant to ${through.way} allows it (on ${through.name}): one grant to any of its tags opens a device; ` +
         `narrow the grant, or move the port out of its range`,
     ),
   ];
@@ -130,7 +130,7 @@ function untestedGrants({ grants, tests }: TailnetPolicy): string[] {
     )
     .map(
       ({ src, dst, entry }) =>
-        `no tailnet test asks whether ${src} reaches ${dst} on ${entry}: losing that path would go unnoticed; add it to constructs/tailnet/access-tests.ts`,
+        `no tailnet test checks that ${src} reaches ${dst} on ${entry}: losing that path would go unnoticed; add it to constructs/tailnet/access-tests.ts`,
     );
 }
 

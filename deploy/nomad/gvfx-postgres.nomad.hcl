@@ -195,7 +195,7 @@ job "gvfx-postgres" {
           # container the socket is trusted; the password goes through a variable of psql, never through an argument.
           (
             for _ in $(seq 1 60); do psql -U postgres -d postgres -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-            psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the task roles waits for the one in Nomad Variables" >&2
+            psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in Nomad Variables" >&2
           \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
           ALTER ROLE postgres PASSWORD :'superuser_password';
           SQL

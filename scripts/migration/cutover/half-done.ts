@@ -40,7 +40,7 @@ export async function cutoverClaim(
   try {
     entries = await cutoverLedger(connection).entries();
   } catch (error) {
-    say(`whether a cutover is under way was not seen: ${(error as Error).message}`);
+    say(`cannot check for a cutover in progress: ${(error as Error).message}`);
     return undefined;
   }
   const began = entries.findLast(({ body }) => body.kind === "plan");
