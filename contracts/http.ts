@@ -15,6 +15,9 @@ export const LONGEST_CALL = Duration.minutes(20);
 /** Methods that change nothing, so repeating a request is safe (RFC 9110, 9.2.1). Everything else is sent once: a replayed order trades twice. */
 export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
 
+/** The one write whose caller may choose the side: it loads market data, and touches no order. */
+export const BACKFILL_PATH = "/ingestion/bingx/backfill";
+
 /**
  * A decision for every call of the app that changes something: `long` says what it
  * waits for, none is an ordinary call. The frontend has none of its own: its proxy

@@ -1,6 +1,7 @@
 /** Market data is brought by the app's own ingest and proven from the tables. */
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
+import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
 import { describeUnless } from "../systems/terraform/terraform";
 import { askConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./lab-fixture";
@@ -22,13 +23,11 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
 
   beforeAll(async () => {
     traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
-    // While traffic is legacy's, the gateways lead to legacy's api, which ingests into a Convex of its own.
-    await askConsul(TRAFFIC, { method: "PUT", body: "nomad" });
+    // Legacy's API ingests into its own Convex: the backfill must reach Nomad's in spite of the switch.
+    await askConsul(TRAFFIC, { method: "PUT", body: "legacy" });
     await eventually(30, async () => {
       for (const gateway of GATEWAYS)
-        expect(JSON.parse((await request(`${gateway}/health`)).text)).toMatchObject({
-          version: expect.stringMatching(/^\d+$/),
-        });
+        expect((await request(`${gateway}/health`)).headers[SIDE_HEADER]).not.toBe("nomad");
     });
   }, 60_000);
   afterAll(async () => void (await askConsul(TRAFFIC, { method: "PUT", body: traffic })));

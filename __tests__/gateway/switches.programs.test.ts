@@ -1,5 +1,6 @@
 import { request } from "node:http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
 import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
@@ -161,6 +162,22 @@ describeWithHaproxy("the gateway as it runs", () => {
     ]).toEqual(["legacy", "legacy", "legacy", "legacy"]);
     // A section that is closed to users is also closed to a caller who names the side.
     expect((await fetch(`${gateway.frontend}/gold`, { headers: { [SIDE_HEADER]: "nomad" } })).status).toBe(404);
+  });
+
+  test("a backfill goes to the side that it names; planted: no other path, method or service does", async () => {
+    const gateway = gateways.switched;
+    gateway.writeSwitches("legacy", "closed");
+    await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
+    const side = async (url: string, method = "POST", named = "nomad") =>
+      (await fetch(url, { method, headers: { [SIDE_HEADER]: named } })).headers.get(SIDE_HEADER);
+    expect(await side(`${gateway.api}${BACKFILL_PATH}`)).toBe("nomad");
+    expect([
+      await side(`${gateway.api}${BACKFILL_PATH}`, "POST", "other"),
+      await side(`${gateway.api}${BACKFILL_PATH}`, "DELETE"),
+      await side(`${gateway.api}${BACKFILL_PATH}/orders`),
+      await side(`${gateway.api}/orders?${BACKFILL_PATH}`),
+      await side(`${gateway.frontend}${BACKFILL_PATH}`),
+    ]).toEqual(Array(5).fill("legacy"));
   });
 
   test("SIGUSR1 drains: no new call is taken, the one in flight ends, then the process does", async () => {

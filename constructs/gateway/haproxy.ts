@@ -1,5 +1,5 @@
 /** HAProxy's configuration: balances over healthy allocations, carries the traffic switch, never replays an order. */
-import { LONG_ROUTES, LONGEST_CALL, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
+import { BACKFILL_PATH, LONG_ROUTES, LONGEST_CALL, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
 import {
   allocationServiceName,
   DEFAULT_PORTS,
@@ -133,9 +133,15 @@ function frontendSection({ service, listen }: Upstream): string {
     `  acl safe_method method ${SAFE_METHODS.join(" ")}`,
     `  http-request disable-l7-retry unless safe_method`,
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
-    `  # Whoever tests a side before users are sent to it reads from the one that it names; what changes something goes where everybody's does.`,
-    `  http-request set-var(txn.traffic) req.hdr(${SIDE_HEADER}) if safe_method { req.hdr(${SIDE_HEADER}) -m str nomad legacy }`,
+    `  # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.`,
+    `  acl names_side req.hdr(${SIDE_HEADER}) -m str nomad legacy`,
+    `  http-request set-var(txn.traffic) req.hdr(${SIDE_HEADER}) if names_side safe_method`,
   ];
+  if (service === "api")
+    lines.push(
+      `  # So may a backfill, which touches no order.`,
+      `  http-request set-var(txn.traffic) req.hdr(${SIDE_HEADER}) if names_side { method POST } { path ${BACKFILL_PATH} }`,
+    );
   if (service === "rl-service")
     lines.push(`  http-request use-service prometheus-exporter if { path ${METRICS_PATH} }`);
   if (service === "frontend") {

@@ -204,8 +204,9 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # Whoever tests a side before users are sent to it reads from the one that it names; what changes something goes where everybody's does.
-            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if safe_method { req.hdr(x-gvfx-side) -m str nomad legacy }
+            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
+            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
             http-request set-var(txn.sections) str(sections),map(/local/switches.map,closed)
             acl to_nomad var(txn.traffic) -m str nomad
             acl sections_open var(txn.sections) -m str open
@@ -245,8 +246,11 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # Whoever tests a side before users are sent to it reads from the one that it names; what changes something goes where everybody's does.
-            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if safe_method { req.hdr(x-gvfx-side) -m str nomad legacy }
+            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
+            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
+            # So may a backfill, which touches no order.
+            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side { method POST } { path /ingestion/bingx/backfill }
             use_backend api_unchecked if { var(txn.traffic) -m str nomad } safe_method { nbsrv(api_nomad) eq 0 }
             use_backend api_nomad if { var(txn.traffic) -m str nomad }
             default_backend api_legacy
@@ -321,8 +325,9 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # Whoever tests a side before users are sent to it reads from the one that it names; what changes something goes where everybody's does.
-            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if safe_method { req.hdr(x-gvfx-side) -m str nomad legacy }
+            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
+            http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
             http-request use-service prometheus-exporter if { path /.gvfx/metrics }
             use_backend rl-service_unchecked if { var(txn.traffic) -m str nomad } safe_method { nbsrv(rl-service_nomad) eq 0 }
             use_backend rl-service_nomad if { var(txn.traffic) -m str nomad }

@@ -48,6 +48,21 @@ test("an api that does not answer is told with every address that was tried", as
   await new Promise((done) => server.close(done));
 });
 
+test("the health check and the backfill name their side, so that a gateway does not send them to the other", async () => {
+  const requests: string[] = [];
+  const server = createServer(({ method, url, headers }, response) => {
+    requests.push(`${method} ${url} ${String(headers["x-gvfx-side"])}`);
+    response.end("[]");
+  });
+  await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
+  const gateway = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const connection = { ...connect(production, { API_TOKEN: "token" }), urls: () => [gateway] };
+  const api = await backfillAccess(connection, "nomad").api();
+  await api.ingest({ pair: "BTC-USDT", intervals: ["1m"], maxBatches: 1 });
+  await new Promise((done) => server.close(done));
+  expect(requests).toEqual(["GET /health nomad", "POST /ingestion/bingx/backfill nomad"]);
+});
+
 test("how long a run may be is what the app is told, or its own default", () => {
   expect(runTimeout(production)).toEqual(Duration.minutes(30));
   expect(

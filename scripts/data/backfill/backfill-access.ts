@@ -5,12 +5,12 @@ import { allPairs } from "../../../contracts/markets";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { request } from "../../systems/http";
 import type { Connection } from "../../systems/connection";
 import { resolveSideUrls, type Side } from "../../systems/sides";
 import { readSecretValue } from "../../systems/secrets";
 import { convexAccess } from "../../systems/convex/access";
 import { appApi, type AppApi } from "../../systems/app/ingestion";
+import { requestApp } from "../../systems/app/request";
 import { appDatabase } from "./app-database";
 import { convexCalls } from "../../systems/convex/queries";
 import { convexMarketData } from "./convex-market-data";
@@ -38,7 +38,7 @@ export function backfillAccess(connection: Connection, side: Side, signal?: Abor
       : inConvex,
     api: async () => {
       const token = await apiToken(connection, side);
-      return appApi(await answering(apiAddresses(connection, side), signal), token);
+      return appApi(await answering(apiAddresses(connection, side), side, signal), token, side);
     },
   };
 }
@@ -53,11 +53,12 @@ export function apiAddresses(connection: Connection, side: Side): string[] {
   });
 }
 
-async function answering(addresses: readonly string[], signal: AbortSignal | undefined): Promise<string> {
+async function answering(addresses: readonly string[], side: Side, signal: AbortSignal | undefined): Promise<string> {
   const failures: string[] = [];
   for (const address of addresses) {
     try {
-      const { status } = await request(`${address}/health`, {
+      const { status } = await requestApp(`${address}/health`, {
+        side,
         connectTimeout: HEALTH_TIMEOUT,
         responseTimeout: HEALTH_TIMEOUT,
         signal,

@@ -21,9 +21,8 @@ export interface BackfillSources {
 export class OtherDatabase extends Error {
   constructor(api: string, convex: string) {
     super(
-      `the app's api at ${api} ingested, but Convex at ${convex} has no record of it: that api uses another Convex. ` +
-        `The gateway sends calls to the legacy api while legacy has the traffic. ` +
-        `Choose the side whose Convex that api uses (--side), or move the data first (gvfx data move)`,
+      `the API at ${api} ingested, but Convex at ${convex} has no record of it: that API uses another Convex.\n` +
+        `Fix: after the data move, use --side nomad; if you did, update the gateway: gvfx deploy app`,
     );
     this.name = "OtherDatabase";
   }
@@ -104,7 +103,10 @@ async function settle(
       if (!runOf(await data.lockRuns(), made)) throw new OtherDatabase(api.address, data.address);
       return { rows: answer.rows, writtenAs: answer.pair };
     case "refused":
-      return { outcome: "refused", note: `the app refused ${pair} (${answer.status}): ${answer.reason}` };
+      return {
+        outcome: "refused",
+        note: `the app refused ${pair} (${answer.status}): ${answer.reason}. Fix: if the pair is new, deploy it first: gvfx deploy app`,
+      };
     case "lost": {
       waiting.say(
         `no answer about ${pair} (${answer.reason}); the ingest may still be running: checking the app's records`,

@@ -6,14 +6,14 @@
  * feeds that ran within the worker's interval, and answers 202 in any case. This one ingests all feeds and says what it did.
  */
 import { z } from "zod";
-import { LONGEST_CALL } from "../../../contracts/http";
+import { BACKFILL_PATH, LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
+import type { Side } from "../sides";
 import { requestApp } from "./request";
 
-export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 /** The gateway gives up after LONGEST_CALL, and its response is worth having. */
 const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
 /** Failures that occur before anything is sent. */
@@ -45,8 +45,11 @@ export interface AppApi {
 
 const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 
-/** @param token API_TOKEN of the app; an app without one takes every call */
-export function appApi(address: string, token: string | undefined, responseTimeout = RESPONSE_TIMEOUT): AppApi {
+/**
+ * @param token API_TOKEN of the app; an app without one takes every call
+ * @param side to which a gateway at the address routes the call. @default the side that has the traffic
+ */
+export function appApi(address: string, token: string | undefined, side?: Side): AppApi {
   return {
     address,
     async ingest({ pair, intervals, maxBatches }, signal) {
@@ -54,7 +57,14 @@ export function appApi(address: string, token: string | undefined, responseTimeo
       const headers = { "x-actor": "gvfx" };
       try {
         return parseResult(
-          await requestApp(`${address}${BACKFILL_PATH}`, { token, headers, body, responseTimeout, signal }),
+          await requestApp(`${address}${BACKFILL_PATH}`, {
+            token,
+            side,
+            headers,
+            body,
+            responseTimeout: RESPONSE_TIMEOUT,
+            signal,
+          }),
         );
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;

@@ -9,7 +9,7 @@ export const FRONTEND_PROXY = "/api/backend";
 interface AppRequest extends Omit<RequestOptions, "body"> {
   /** API_TOKEN. @default none */
   readonly token?: string;
-  /** Makes the gateway route a read to this side. @default the side that has the traffic */
+  /** Makes the gateway route a read or a backfill to this side. @default the side that has the traffic */
   readonly side?: Side;
   /** Sent as JSON in a POST. */
   readonly body?: object;
