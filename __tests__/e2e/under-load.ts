@@ -16,6 +16,8 @@ const SHARES = { api: 0.8, frontend: 0.2 } as const;
 const WRITE_SHARE = 0.3;
 /** Between two looks at the servers: a restart of an agent takes seconds. */
 const LOOK_EVERY_MS = 500;
+/** Terraform rewrites a local state in place, so a reader may find it incomplete or empty. */
+const STATE_BEING_WRITTEN = /is not a Terraform state|^foundation is not deployed$/;
 
 export interface Measured {
   readonly seconds: number;
@@ -123,7 +125,7 @@ async function watchServers(signal: AbortSignal): Promise<Pick<Measured, "smalle
     try {
       caPem = access().nomad.caPem;
     } catch (error) {
-      if (!(error instanceof SyntaxError)) throw error;
+      if (!STATE_BEING_WRITTEN.test((error as Error).message)) throw error;
     }
     const ask = (path: string): Promise<number> =>
       Promise.all(
