@@ -30,6 +30,7 @@ const REHEARSAL_GOAL_S = 600;
 const INGESTION_GAP_GOAL_MS = 5_000;
 /** Of either way, with the lab's watch of two minutes, and what a resumed step looks at again. */
 const A_WAY_MS = 600_000;
+const LAST_STEP_PASSED = /^(\d+)\/\1 [^]*^ +pass: /m;
 
 const { commands } = environment.legacy;
 const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker, commands.startFrontend);
@@ -85,6 +86,8 @@ function killedInNextStep(direction: "run" | "roll-back", titles: ReadonlySet<st
       }
       // The next one's turn comes too: it must not end unseen.
       if (left.length > 1) child.kill("SIGKILL");
+      // No title follows the last step, which may end before the timer does.
+      if (left.length > 0 && LAST_STEP_PASSED.test(said)) child.kill("SIGKILL");
     });
     child.once("error", failed);
     child.once("close", (code, signal) => {
