@@ -146,7 +146,8 @@ describeUnless(dataTestsMissing(), "the data move", () => {
 
   test("killed in the middle of the move it says how it stands, is taken up again, and legacy then writes into the platform's Convex", async () => {
     await gvfxData(["move", "--dry-run", "--replace-everything"]);
-    await killedAt(/import/i, "move", "--replace-everything");
+    // The step's title: the preflight's estimate names the import too.
+    await killedAt(/^\d+\/\d+ Import /m, "move", "--replace-everything");
     expect((await gvfxData(["move", "status"], [0, 1])).status).toBe(1);
     // A second move is refused while the first has not ended.
     expect((await gvfxData(["move", "--replace-everything"], [1])).said).toMatch(/--resume/);

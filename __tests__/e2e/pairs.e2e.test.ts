@@ -113,11 +113,13 @@ async function awaitMonitorMidpoint(): Promise<void> {
 }
 
 /** In its entries of the cutover's ledger that are about the worker. */
-async function guardianSaid(): Promise<readonly string[]> {
+async function guardianSaid(since: Date): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
   const entries = await nomadJson<{ Path: string }[]>(`/v1/vars?prefix=${GUARDIAN_LEDGER}&${at}`);
   const all = entries.map(({ Path }) => nomadJson<{ Items: Record<string, string> }>(`/v1/var/${Path}?${at}`));
-  return (await Promise.all(all)).filter(({ Items }) => Items.kind === "one-worker").map(({ Items }) => Items.summary);
+  return (await Promise.all(all))
+    .filter(({ Items }) => Items.kind === "one-worker" && new Date(Items.at) >= since)
+    .map(({ Items }) => Items.summary);
 }
 
 const lease = () => gvfxLease<LeaseStatus>("status");
@@ -191,9 +193,10 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
 
     // Nor is it silent when none runs.
     await expectOneWorkerDuring(async () => {
+      const stoppedAt = new Date();
       await setJobStopped(JOBS.worker, true);
       await eventually(60, async () =>
-        expect(await guardianSaid()).toContainEqual(expect.stringMatching(/^NO WORKER RUNS/)),
+        expect(await guardianSaid(stoppedAt)).toContainEqual(expect.stringMatching(/^NO WORKER RUNS/)),
       );
       await setJobStopped(JOBS.worker, false);
       await eventually(60, async () => expect(await lease()).toMatchObject({ exit: 0, verdict: "held" }));
