@@ -49,7 +49,7 @@ export function drillProgress({
   timer?.unref();
   return {
     begin: (what) => {
-      [title, last, caseBegan] = [what, "the case is set up", clock()];
+      [title, last, caseBegan] = [what, "setting up the case", clock()];
       if (terminal) live();
       else write(`${stamp()} ${what} ...`);
     },

@@ -131,7 +131,7 @@ function credentialsOf(env: Environment): Credential[] {
 }
 
 function caCredentials(service: string, address: string): Credential[] {
-  const purpose = `${service}'s CA certificate, unless the system already trusts it`;
+  const purpose = `file with ${service}'s CA certificate, unless the system already trusts it`;
   return address.startsWith("https:")
     ? [{ anyOf: [[`${service.toUpperCase()}_CACERT`]], purpose, optional: true }]
     : [];

@@ -37,7 +37,7 @@ export async function runChecks(
         outcome:
           outcome === "ended"
             ? inconclusive(
-                `no response before the deadline (${check.needs.join(", ") || "this machine"})`,
+                `no response before the run ended (${check.needs.join(", ") || "this machine"})`,
                 "Run gvfx doctor again",
               )
             : outcome,

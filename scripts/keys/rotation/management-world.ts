@@ -30,7 +30,7 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
             "because an earlier rotation was killed: a management token was created but not stored. " +
-            "Fix: run the same command again, which first closes the bootstrap and deletes that token",
+            "Fix: run the same command again, which closes the bootstrap first and deletes that token at the end",
         );
       const index = /reset index: (\d+)/.exec(text)?.[1];
       if (index === undefined)

@@ -132,7 +132,7 @@ export function witnessOutcome(name: string, devices: readonly TailnetDevice[]):
   const ending = found.find((device) => !device.keyExpiryDisabled);
   if (ending)
     return fail(
-      `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}: foundation did not create it`,
+      `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}: foundation creates the witness without key expiry`,
       "In the admin console (Machines) disable its key expiry, or remove it if it is not the witness",
     );
   return pass(
