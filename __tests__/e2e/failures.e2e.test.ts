@@ -25,11 +25,6 @@ const well = () => eventually(180, async () => void (await gvfxLab("status")));
 const testWithTailnet = lab.tailnet ? test : test.skip;
 
 describeUnless(labMissing(), "failures", () => {
-  // The guardian rebalances a job at most three times an hour, each time later. A restart resets that count.
-  beforeEach(async () => {
-    await gvfxLab("break", "restart", JOBS.guardian);
-    await well();
-  }, 240_000);
   afterEach(async () => {
     await gvfxLab("heal");
     await well();

@@ -1,5 +1,4 @@
 /** A smaller part of `gvfx drill singleton`, with the same runner and expectations: one worker, under every fault. */
-import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { CASES } from "../../scripts/drill/cases";
 import { outcome } from "../../scripts/drill/drill";
@@ -23,11 +22,6 @@ describeUnless(labMissing(), "the worker is one", () => {
     await gvfxLab("heal");
     opened = await openLabScene(environment, lab, { signal: new AbortController().signal, say: says });
   }, 180_000);
-  // A case ends once replicas are spread again. A restart resets the guardian's limit of three moves an hour.
-  beforeEach(async () => {
-    await gvfxLab("break", "restart", JOBS.guardian);
-    await eventually(180, async () => void (await gvfxLab("status")));
-  }, 240_000);
   afterAll(async () => {
     await opened?.close();
     // The worker is given back as it was deployed, by a hand-over of its own.

@@ -42,3 +42,26 @@ test.each([
   },
   60_000,
 );
+
+test("after each of five node losses in an hour, a replica moves without backoff", async () => {
+  const nomad = new NomadServiceJob();
+  const server = await double(nomad.answer);
+  let now = 0;
+  const spread = new program.Spread(
+    { ids: ["gvfx-api"], lookIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
+    { address: server.url, token: "t" },
+    { now: () => now, log: () => undefined },
+    async () => false,
+  );
+  try {
+    for (let loss = 1; loss <= 5; loss++) {
+      nomad.allocations = [];
+      nomad.place(["server-2", "server-2"]);
+      Object.assign(nomad.nodes[0], { ModifyIndex: loss });
+      for (let look = 0; look < 2; look++, now += 15_000) await spread.look();
+      expect(nomad.asked).toHaveLength(loss);
+    }
+  } finally {
+    await server.close();
+  }
+});

@@ -5,7 +5,7 @@ const TIMEOUT_MS = 10_000;
 
 /** @typedef { { ID: string, Type: string, Stop: boolean, Version: number, Constraints?: Constraint[] | null, TaskGroups: { Name: string, Count: number, Constraints?: Constraint[] | null }[] }} Job */
 /** @typedef { { LTarget: string, Operand: string, RTarget: string }} Constraint */
-/** @typedef { { ID: string, Name: string, Status: string, SchedulingEligibility: string, Drain: boolean }} Node */
+/** @typedef { { ID: string, Name: string, Status: string, SchedulingEligibility: string, Drain: boolean, ModifyIndex: number }} Node */
 /** @typedef { { ID: string, Status: string, StatusDescription: string, JobVersion: number }} Deployment */
 
 export class NomadJobs {

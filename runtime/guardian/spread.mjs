@@ -34,7 +34,7 @@ export class Spread {
     this.log = log;
     /** Since when a replica could be moved, by job. @type {Map<string, number>} */
     this.together = new Map();
-    /** Times of recent moves, by job. They outlast `together`, which every pending replacement resets. @type {Map<string, number[]>} */
+    /** Recent moves, by job. They outlast `together`, which every pending replacement resets. @type {Map<string, { at: number, nodes: string }[]>} */
     this.attempts = new Map();
     /** Copies that were moved, by job. @type {Map<string, number>} */
     this.moves = new Map(settings.ids.map((id) => [id, 0]));
@@ -44,16 +44,18 @@ export class Spread {
   /** @param {string} id */
   async lookAt(id) {
     try {
-      const copy = await this.copyToMove(id);
-      if (!copy) return void this.together.delete(id);
+      const move = await this.findMove(id);
+      if (!move) return void this.together.delete(id);
+      const { copy, nodes } = move;
       const { settledMs, longestPauseMs } = this.settings;
       const now = this.now();
       const since = this.together.get(id) ?? now;
       this.together.set(id, since);
-      const attempts = (this.attempts.get(id) ?? []).filter((at) => now - at < longestPauseMs);
+      // Moves before a node was lost or drained do not count: that, not their failure, brought the replicas together again.
+      const attempts = (this.attempts.get(id) ?? []).filter((earlier) => earlier.nodes === nodes && now - earlier.at < longestPauseMs);
       if (attempts.length >= MAX_MOVES || now - since < settledMs * BACKOFF ** attempts.length || (await this.busy())) return;
       // Counted first: a request that times out may still have stopped the replica.
-      this.attempts.set(id, [...attempts, now]);
+      this.attempts.set(id, [...attempts, { at: now, nodes }]);
       this.together.delete(id);
       await this.nomad.stop(copy.ID);
       this.moves.set(id, (this.moves.get(id) ?? 0) + 1);
@@ -64,13 +66,17 @@ export class Spread {
     }
   }
 
-  /** The newest of copies that are all well and all on one node, though another would take one. @param {string} id */
-  async copyToMove(id) {
+  /**
+   * Finds the newest of replicas that all run on one node, although another node is eligible. @param {string} id
+   * @returns it, and a version of the nodes that changes with their status or eligibility
+   */
+  async findMove(id) {
     const copies = (await this.nomad.allocations(id)).filter(({ DesiredStatus, ClientStatus }) => DesiredStatus === "run" && (ClientStatus === "running" || ClientStatus === "pending"));
     if (copies.length < 2 || new Set(copies.map(({ NodeID }) => NodeID)).size > 1) return undefined;
     if (copies.some(({ ClientStatus }) => ClientStatus === "pending") || (await this.nomad.deployment(id))?.Status === "running") return undefined;
-    const others = (await this.nomad.takingNodes(this.settings.nodes)).filter(({ ID }) => ID !== copies[0].NodeID);
-    return others.length === 0 ? undefined : copies.reduce((newest, copy) => (copy.CreateIndex > newest.CreateIndex ? copy : newest));
+    const nodes = await this.nomad.takingNodes(this.settings.nodes);
+    if (nodes.every(({ ID }) => ID === copies[0].NodeID)) return undefined;
+    return { copy: copies.reduce((newest, copy) => (copy.CreateIndex > newest.CreateIndex ? copy : newest)), nodes: nodes.map(({ ModifyIndex }) => ModifyIndex).join() };
   }
 
   /** For the metrics, by job. */
