@@ -27,6 +27,8 @@ export class ConsulDouble {
   }[] = [];
   /** Allocations in the catalog, by the port of their /state. */
   workers: { allocation: string; node: string; port: number; passing: boolean }[] = [];
+  /** The only token that it accepts. */
+  token = TOKEN;
   maySeeSessions = true;
   mayReadKeys = true;
   /** Answered to everything instead. */
@@ -97,7 +99,7 @@ export class ConsulDouble {
     this.onRequest(request);
     const { method, path, headers, body } = request;
     if (this.failure) return { status: this.failure, body: "No cluster leader" };
-    if (headers["x-consul-token"] !== TOKEN) return { status: 403, body: "ACL not found" };
+    if (headers["x-consul-token"] !== this.token) return { status: 403, body: "ACL not found" };
     if (method === "PUT" && path === "/v1/txn?consistent")
       return {
         body: {

@@ -12,6 +12,8 @@ import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim 
 import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
+/** Yields the Consul token to use once the command has revoked the one that it started with. */
+type NewToken = () => string | undefined;
 let readImpliedClaim: ClaimReader | undefined;
 
 /** Release 10bdb83 stored no claim for a cutover. The registry supplies the reader that derives one from the ledger. */
@@ -29,15 +31,15 @@ export function openClaims(connection: Connection, say?: (line: string) => void)
 }
 
 /** Without the cutover's ledger, which needs Nomad and can only add a suspended claim. */
-export function openStoredClaims(connection: Connection, say?: (line: string) => void): Claims {
-  return new Claims({ ...createOptions(connection), say });
+export function openStoredClaims(connection: Connection, say?: (line: string) => void, newToken?: NewToken): Claims {
+  return new Claims({ ...createOptions(connection, newToken), say });
 }
 
-function createOptions(connection: Connection): ClaimsOptions {
+function createOptions(connection: Connection, newToken?: NewToken): ClaimsOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
-    kv: new ConsulCluster(addresses, token, transport),
+    kv: new ConsulCluster(addresses, () => newToken?.() ?? token, transport),
     key: kvPaths(env.nomad.namespace).claims,
     by: `${userInfo().username}@${hostname()}`,
     gvfx: gvfxFor(env.name),
@@ -70,8 +72,12 @@ export function claimOrConfirm(
 }
 
 /** Like {@link claimOrConfirm}, for a command that applies `stacks`. */
-export function claimForDeploy(task: ClaimContext, stacks: readonly string[]): Promise<HeldClaim | undefined> {
-  return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError).takeForDeploy(stacks));
+export function claimForDeploy(
+  task: ClaimContext,
+  stacks: readonly string[],
+  newToken?: NewToken,
+): Promise<HeldClaim | undefined> {
+  return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError, newToken).takeForDeploy(stacks));
 }
 
 /** Runs `work` under a claim that ends with the process. Its signal is also aborted when the claim is lost. */

@@ -6,6 +6,7 @@ import { expectTranscript, type Said } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 import { DeployerDouble, FileDouble, NomadDouble } from "./doubles";
 import { useConsulDouble } from "../../procedure/consul-variables";
+import { ConsulDouble } from "../../worker/consul-double";
 
 const withConsul = useConsulDouble();
 
@@ -21,11 +22,14 @@ beforeEach(() => {
   [legacyHolds, authorityIsStale] = [false, false];
 });
 
+let variables: Record<string, string>;
+beforeEach(() => void (variables = withConsul()));
+
 async function rotate(...args: readonly string[]): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
   const logError = (line: string): void => void complained.push(line);
   const command = rotateCommand(() => environment, {
-    variables: withConsul(),
+    variables,
     logError,
     write: (text) => void written.push(text),
     deployer: () => deployer,
@@ -192,6 +196,22 @@ describe("certificates and tokens", () => {
   ] as const)("%s", async (name, stack, replace) => {
     await scene(name, name, ...CONFIRMED);
     expect(deployer.applies).toMatchObject([{ stack, options: { replace } }]);
+  });
+
+  test("the claim is released although the rotation revokes the token that took it", async () => {
+    const consul = await new ConsulDouble().start();
+    variables.CONSUL_HTTP_ADDR = consul.url;
+    deployer.apply = async () => {
+      expect([...consul.keys.keys()]).toHaveLength(1);
+      consul.token = "new-token";
+    };
+    deployer.outputs = async () => ({ "operator-consul-token": consul.token });
+    try {
+      expect((await rotate("cutover-operator", ...CONFIRMED)).status).toBeFalsy();
+      expect([...consul.keys.keys()]).toEqual([]);
+    } finally {
+      await consul.close();
+    }
   });
 
   test("planted: the token of the lease that legacy holds is left alone", async () => {

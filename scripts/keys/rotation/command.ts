@@ -90,16 +90,23 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
         const keys = [...new Set(shared)];
         const holders = [...new Set(what)].filter(isHolder);
         const options = { deployer, file: rotations, say };
+        let claimToken: string | undefined;
         await runProcedure(
           {
-            claim: writeOnly ? undefined : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"]),
+            claim: writeOnly
+              ? undefined
+              : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"], () => claimToken),
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
               () => (what.includes("certificates") ? planCertificates(options) : []),
               // Before the management token, which cutover's are replaced with.
               () =>
                 holders.length > 0
-                  ? planTokens(holders, { ...options, legacyHolds: () => legacyHolds(connection) })
+                  ? planTokens(holders, {
+                      ...options,
+                      legacyHolds: () => legacyHolds(connection),
+                      onOperatorToken: (token) => (claimToken = token),
+                    })
                   : [],
               () =>
                 what.includes("management-token")

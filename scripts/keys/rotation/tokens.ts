@@ -73,6 +73,8 @@ export interface TokenOptions {
   readonly say: (line: string) => void;
   /** Whether the worker's lease is held by legacy, with the token that would be void. */
   readonly legacyHolds: () => Promise<boolean>;
+  /** Receives the cutover operator's new Consul token: the command may hold its claim with the revoked one. */
+  readonly onOperatorToken: (token: string) => void;
 }
 
 /**
@@ -81,7 +83,7 @@ export interface TokenOptions {
  */
 export async function planTokens(
   names: readonly HolderName[],
-  { deployer, say, legacyHolds }: TokenOptions,
+  { deployer, say, legacyHolds, onOperatorToken }: TokenOptions,
 ): Promise<Steps> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
@@ -107,6 +109,8 @@ export async function planTokens(
     async run() {
       const own = holders.filter((holder) => holder.stack === stack);
       await deployer.apply(stack, { replace: own.flatMap(({ addresses }) => addresses) });
+      if (own.some(({ name }) => name === "cutover-operator"))
+        onOperatorToken((await deployer.outputs(stack))["operator-consul-token"]);
       for (const { name, addresses, then } of own)
         say(
           `${name}: ${addresses.length === 1 ? "new token created; the old one is" : `${addresses.length} new tokens created; the old ones are`} revoked. ${then(deployer)}`,

@@ -41,10 +41,13 @@ const healthSchema = z.array(
 );
 
 export class ConsulCluster {
-  /** @param addresses of one or more servers; each request goes to the first that responds */
+  /**
+   * @param addresses of one or more servers; each request goes to the first that responds
+   * @param token a function is called for each request
+   */
   constructor(
     private readonly addresses: readonly string[],
-    private readonly token: string,
+    private readonly token: string | (() => string),
     private readonly transport: TransportOptions = {},
   ) {}
 
@@ -142,7 +145,7 @@ export class ConsulCluster {
       responseTimeout: RESPONSE_TIMEOUT,
       ...this.transport,
       method,
-      headers: { "x-consul-token": this.token },
+      headers: { "x-consul-token": typeof this.token === "string" ? this.token : this.token() },
       body,
       // Another server may still reach the leader. Writes are retried too: a check-and-set cannot apply twice.
       skip: ({ status }) => status >= 500,
