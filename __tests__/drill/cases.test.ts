@@ -1,4 +1,5 @@
 /** The table of cases against what must be shown. */
+import type { Step } from "../../scripts/drill/case";
 import { CASES, casesNamed } from "../../scripts/drill/cases";
 
 const of = (id: string) => CASES.find((it) => it.id === id)!;
@@ -99,4 +100,16 @@ test("a part of it is the end-to-end tests' own", () =>
 test("cases are named in the table's order; an unknown one names all there are", () => {
   expect(casesNamed(["drain", "node-killed"]).map(({ id }) => id)).toEqual(["node-killed", "drain"]);
   expect(() => casesNamed(["none", "drain"])).toThrow(/ none, .*: node-killed, .*clock/);
+});
+
+test("a case that limits the gap, and stops every task of the worker's node, spares the data node", () => {
+  const stopsAllTasks = (step: Step) =>
+    "act" in step
+      ? step.act === "drain"
+      : "fault" in step &&
+        (step.fault === "kill-engine" ||
+          ("at" in step && step.at === "worker-node" && ["kill", "pause", "partition"].includes(step.fault)));
+  const limited = CASES.filter(({ steps, expect: { gap } }) => gap && steps.some(stopsAllTasks));
+  expect(limited.map(({ id }) => id)).toContain("engine-killed");
+  expect(limited.filter(({ given }) => !given?.awayFromData).map(({ id }) => id)).toEqual([]);
 });

@@ -152,6 +152,7 @@ export const CASES: readonly DrillCase[] = [
     id: "engine-killed",
     title: "Docker daemon on worker's node killed",
     group: "Processes",
+    given: { awayFromData: true },
     steps: [{ fault: "kill-engine", replaces: true }],
     expect: WORKER_DIED,
   },
