@@ -262,6 +262,11 @@ describe("measures of a run", () => {
     expect(measuresOf("lease", run([]))).toMatchObject({ longestGapMs: 10_000, downForMs: null, undisturbed: false });
   });
 
+  test("a stall at the end is a gap; only a longer pause means that no worker runs", () => {
+    expect(measuresOf("lease", run([ran("a", 0, 9_000)]))).toMatchObject({ longestGapMs: 1_000, downForMs: 10_000 });
+    expect(measuresOf("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
+  });
+
   test("down until it ran to stay: a worker that came and went again does not count", () => {
     const measured = measuresOf(
       "lease",

@@ -36,6 +36,8 @@ export function measuresOf(policy: Policy, run: Observed): PolicyMeasures {
   const gaps = pausesOf(policy, run);
   const last = gaps.at(-1);
   const began = disturbedAt(run);
+  // A run may end while a busy machine stalls the worker.
+  const endsDown = last && last.to >= run.to && lengthOf(last) > STALLED_FOR_MS;
   return {
     overlapMs: round(sumOf(overlapsOf(own))),
     overlapAtMostMs: round(sumOf(overlapsOf(atMost(policy, run)))),
@@ -43,7 +45,7 @@ export function measuresOf(policy: Policy, run: Observed): PolicyMeasures {
     longestGapMs: round(longestLength(gaps)),
     starts: startedIn(policy, run).length,
     undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= STALLED_FOR_MS,
-    downForMs: last && last.to >= run.to ? null : last && last.to > began ? round(last.to - began) : 0,
+    downForMs: endsDown ? null : last && last.to > began ? round(last.to - began) : 0,
   };
 }
 

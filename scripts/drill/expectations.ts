@@ -123,7 +123,10 @@ export function judge(
       id: "well-again",
       what: "after the fault, a worker runs and the lab is healthy",
       held: recoveredMs !== null && lease.downForMs !== null,
-      found: recoveredMs === null ? "not in time" : `after ${ms(recoveredMs)}`,
+      found:
+        recoveredMs === null
+          ? "not in time"
+          : `after ${ms(recoveredMs)}${lease.downForMs === null ? ", but no worker ran at the end" : ""}`,
     },
   ];
 }

@@ -3,7 +3,7 @@ import { Duration } from "../../contracts/units";
 import { measuresOf, silenceOf } from "./analysis";
 import type { DrillCase, Step } from "./case";
 import { judge } from "./expectations";
-import type { CaseRun, DrillEvent } from "./result";
+import { STALLED_FOR_MS, type CaseRun, type DrillEvent } from "./result";
 import type { Mark, Scene } from "./scene";
 import { Interrupted } from "../command/errors";
 
@@ -11,8 +11,8 @@ import { Interrupted } from "../command/errors";
 const CALM = Duration.seconds(3);
 /** What is about to fail does so within a check's interval. */
 const STAYS_WELL = Duration.seconds(3);
-/** A second worker that would begin now, begins within it. */
-const SETTLE = Duration.seconds(4);
+/** A second worker that would begin now, begins within 4 s. The rest shows that the worker outlived them, although its last ticks may stall. */
+const SETTLE = Duration.seconds(4).plus(Duration.ms(STALLED_FOR_MS));
 const LOOK_EVERY = Duration.ms(500);
 /** As for any outage (scripts/lab/outages): twice the longest pause between a template's attempts, and what follows from it. */
 export const WELL_WITHIN = Duration.minutes(3);
