@@ -20,6 +20,8 @@ const [VERSION, USER] = [3 << 16, "user\0gvfx\0\0"];
 const NOT_YET = "C57P03\0";
 /** The most that the app lists at once. */
 const RUNS = 250;
+/** A run that starts further ahead is not the new worker's: its own worker's clock was wrong. */
+const MAX_CLOCK_SKEW_MS = 300_000;
 /** Not "failed", after which the app asks the exchange for nothing for five minutes. */
 const ABANDONED = "abandoned";
 const ENDED = "ended by the worker's lease: its worker is gone";
@@ -96,7 +98,7 @@ function postgresTrouble(url) {
   });
 }
 
-/** Ends the scheduled runs that began before `now`: their worker is dead. @param {string} convex @param {number} now @returns {Promise<number>} how many */
+/** Ends the scheduled runs that began before `now`, or far in the future: their worker is dead. @param {string} convex @param {number} now @returns {Promise<number>} how many */
 async function endRuns(convex, now) {
   const ask = async (/** @type {"query" | "mutation"} */ kind, /** @type {string} */ path, /** @type {object} */ args) => {
     const body = JSON.stringify({ path, args, format: "json" });
@@ -106,7 +108,8 @@ async function endRuns(convex, now) {
     return answer.value;
   };
   const { data } = await ask("query", "ingestion_runs:list", { source_type: "bingx", page_size: RUNS });
-  const left = data.filter((/** @type {any} */ run) => run.status === "running" && run.trigger === "schedule" && Date.parse(run.started_at) < now);
+  const mayBeNew = (/** @type {number} */ startedAt) => !(startedAt < now || startedAt > now + MAX_CLOCK_SKEW_MS);
+  const left = data.filter((/** @type {any} */ run) => run.status === "running" && run.trigger === "schedule" && !mayBeNew(Date.parse(run.started_at)));
   await Promise.all(left.map((/** @type {any} */ run) => ask("mutation", "ingestion_runs:complete", {
     id: run.id, status: ABANDONED, new_count: run.new_count ?? 0, updated_count: run.updated_count ?? 0, error_count: run.error_count ?? 0, error_summary: ENDED,
   })));

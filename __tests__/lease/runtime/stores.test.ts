@@ -81,8 +81,18 @@ const run = (id: string, more = {}) => ({
   ...more,
 });
 
+const inMinutes = (minutes: number) => new Date(Date.now() + minutes * 60_000).toISOString();
+
+test("a run of a worker whose clock was an hour ahead is ended too", async () => {
+  const lease = leased();
+  await lease.perform({ type: "acquired", session: "a" });
+  runs = [run("ahead", { started_at: inMinutes(60) })];
+  await lease.perform({ type: "release", session: "a" });
+  expect(runs[0].status).toBe("abandoned");
+});
+
 test("with the lease, the scheduled runs that were left are ended, and nobody else's", async () => {
-  runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: "2099-01-01T00:00:00Z" })];
+  runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: inMinutes(1) })];
   await asked({ type: "acquired", session: "a" });
   while (runs[0].status === "running") await new Promise((next) => setTimeout(next, 5));
   expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running"]);
