@@ -242,7 +242,7 @@ job "gvfx-objectstore" {
           tries=0
           until printf '%s\n%s\n' "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" | mc --quiet alias set gvfx "$MINIO_URL" >/dev/null 2>&1; do
             tries=$((tries + 1))
-            [ "$tries" -lt 60 ] || { echo "buckets: MinIO at $MINIO_URL rejected the root credentials for 60 s" >&2; exit 1; }
+            [ "$tries" -lt 60 ] || { echo "buckets: MinIO at $MINIO_URL was unreachable or rejected the root credentials for 60 s" >&2; exit 1; }
             sleep 1
           done
           for bucket in convex-exports convex-snapshot-imports convex-modules convex-files convex-search; do
