@@ -20,6 +20,7 @@ const good: Judged = {
   recoveredMs: 5_000,
   refused: "no",
   overlapBeforeMs: 0,
+  lastWorkerRuns: 7,
   silentForMs: 3_000,
 };
 const all: Expected = {
@@ -51,6 +52,7 @@ test.each<[string, Judged]>([
   ["orders-came", { ...good, duplicates: { ...NO_DUPLICATES, ordersSent: 0 } }],
   ["ingested-twice", { ...good, duplicates: { ...NO_DUPLICATES, runs: 1 } }],
   ["ingested-twice", { ...good, duplicates: { ...NO_DUPLICATES, rows: 1 } }],
+  ["ingesting", { ...good, lastWorkerRuns: 0 }],
   ["gap", lease({ longestGapMs: 45_001 })],
   ["undisturbed", lease({ undisturbed: false })],
   ["refused", { ...good, refused: undefined }],

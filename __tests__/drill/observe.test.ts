@@ -1,11 +1,13 @@
 /** What is gathered of a run, and of the time between two: nobody looks away while a case is restored and the next one arranged. */
 import { BetweenRuns } from "../../scripts/drill/between-runs";
 import { observeLab, type ObservedSources } from "../../scripts/drill/observe";
+import type { Evidence } from "../../scripts/drill/scene";
 import { TickRecord } from "../../scripts/drill/tick-record";
 
 class Sources implements ObservedSources {
   now = 100_000;
   failing = false;
+  runWriters: string[] = [];
   readonly clock = { now: () => this.now, toWall: (at: number) => at, ofWall: (ms: number) => ms };
   readonly record = new TickRecord();
   readonly reader = { caughtUp: async () => undefined };
@@ -22,7 +24,7 @@ class Sources implements ObservedSources {
   readonly database = {
     count: async () => {
       if (this.failing) throw new Error("no database");
-      return { runs: 0, rows: 0 };
+      return { runs: 0, rows: 0, runWriters: this.runWriters };
     },
   };
   readonly gateways = [];
@@ -38,12 +40,22 @@ class Sources implements ObservedSources {
   }
 
   /** A run that begins now and lasts 10 s. */
-  async run(): Promise<{ overlapBeforeMs: number; workerOrders: readonly number[] }> {
+  async run(): Promise<Evidence> {
     const observation = await observeLab(this);
     this.now += 10_000;
     return observation.end(this.now);
   }
 }
+
+test.each([
+  [["old", "old"], 0],
+  [["old", "new", "new"], 2],
+])("only the last worker's ingestion runs show that ingestion resumed: %j", async (runWriters, expected) => {
+  const sources = Object.assign(new Sources(), { runWriters });
+  sources.ran("old", 90_000, 103_000);
+  sources.ran("new", 105_000, 110_000);
+  expect((await sources.run()).lastWorkerRuns).toBe(expected);
+});
 
 test("two workers between two runs are seen by the second, those within one by that alone", async () => {
   const sources = new Sources();

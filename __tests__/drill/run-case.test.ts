@@ -193,6 +193,11 @@ test("two workers since the case before fail this one", async () => {
   ]);
 });
 
+test("a worker that writes no ingestion runs fails the case", async () => {
+  const scene = Object.assign(new SceneDouble(), { lastWorkerRuns: 0 });
+  expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
+});
+
 test("what Nomad takes of the plain job stays for its time; a fault's successor is waited for after the heal", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;

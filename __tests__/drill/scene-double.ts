@@ -35,6 +35,7 @@ export class SceneDouble implements Scene {
   /** Of orders that the exchange gets of the worker, one a second. */
   cutOff: { readonly from: number; readonly to: number } | undefined;
   overlapBeforeMs = 0;
+  lastWorkerRuns = 7;
   /** Whether a fault takes effect. */
   effective = true;
   private count = 0;
@@ -92,6 +93,7 @@ export class SceneDouble implements Scene {
           duplicates: this.duplicates,
           workerOrders,
           overlapBeforeMs: this.overlapBeforeMs,
+          lastWorkerRuns: this.lastWorkerRuns,
         };
       },
     };

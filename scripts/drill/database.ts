@@ -40,10 +40,15 @@ export interface CountWindow {
   readonly instances: ReadonlySet<string>;
 }
 
+export interface Counted extends Pick<Duplicates, "runs" | "rows"> {
+  /** The worker of each ingestion run. */
+  readonly runWriters: readonly string[];
+}
+
 export class DatabaseRecord {
   constructor(private readonly convex: string) {}
 
-  async count({ from, to, instances }: CountWindow): Promise<Pick<Duplicates, "runs" | "rows">> {
+  async count({ from, to, instances }: CountWindow): Promise<Counted> {
     const iso = (ms: number): string => new Date(ms).toISOString();
     const [runs, books] = await Promise.all([
       this.query("ingestion_runs", runSchema, [
@@ -60,7 +65,11 @@ export class DatabaseRecord {
         BOOK_KEY,
       ),
     ]);
-    return { runs: countRuns(runs, instances), rows: duplicateRows(books, BOOK_KEY).length };
+    return {
+      runs: countRuns(runs, instances),
+      rows: duplicateRows(books, BOOK_KEY).length,
+      runWriters: runs.flatMap(({ source_id, instance }) => (!source_id && instance ? [instance] : [])),
+    };
   }
 
   private async query<T extends z.ZodType>(

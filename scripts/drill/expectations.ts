@@ -7,13 +7,15 @@ export type Judged = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & 
   readonly refused: string | undefined;
   /** See Evidence. */
   readonly overlapBeforeMs: number;
+  /** See Evidence. */
+  readonly lastWorkerRuns: number;
   /** Longest time of the fault in which no order of the worker came to the exchange. */
   readonly silentForMs: number;
 };
 
 export function judge(
   expected: Expected,
-  { measures: { lease }, duplicates, recoveredMs, refused, overlapBeforeMs, silentForMs }: Judged,
+  { measures: { lease }, duplicates, recoveredMs, refused, overlapBeforeMs, lastWorkerRuns, silentForMs }: Judged,
 ): Expectation[] {
   const allowed = expected.overlap?.milliseconds ?? 0;
   const { gap, bound } = expected;
@@ -66,6 +68,12 @@ export function judge(
       what: "no concurrent ingestion run or duplicate row",
       held: duplicates.runs === 0 && duplicates.rows === 0,
       found: `${duplicates.runs} runs, ${duplicates.rows} rows`,
+    },
+    {
+      id: "ingesting",
+      what: "the worker that runs at the end has written ingestion runs",
+      held: lastWorkerRuns > 0,
+      found: `${lastWorkerRuns} runs`,
     },
     ...(gap
       ? [

@@ -51,8 +51,9 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
       await reader.caughtUp();
       record.checkReadable();
       const stretches = record.stretches(from, to);
-      const instances = new Set(stretches.filter(({ policy }) => policy === "lease").map(({ instance }) => instance));
-      const [connections, seen, repeated, counted, phases] = await Promise.all([
+      const leased = stretches.filter(({ policy }) => policy === "lease").sort((a, b) => a.to - b.to);
+      const instances = new Set(leased.map(({ instance }) => instance));
+      const [connections, seen, repeated, { runWriters, ...counted }, phases] = await Promise.all([
         exchange.connections(from - FROZEN_AFTER_MS),
         exchange.orders(from),
         Promise.all(orders.loads.map((load) => exchange.repeatedRequests(load))),
@@ -64,6 +65,7 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
         connections,
         phases,
         overlapBeforeMs: between.judge(record),
+        lastWorkerRuns: runWriters.filter((instance) => instance === leased.at(-1)?.instance).length,
         workerOrders: workerOrders(seen, { from, to }),
         duplicates: {
           ...countOrders(

@@ -71,7 +71,7 @@ export async function runCase(
       throw error;
     }
     const to = scene.now();
-    const { overlapBeforeMs, workerOrders, ...evidence } = await observation.end(to);
+    const { overlapBeforeMs, lastWorkerRuns, workerOrders, ...evidence } = await observation.end(to);
     const observed = { from, to, events, ...evidence };
     const measures = { lease: measuresOf("lease", observed), plain: measuresOf("plain", observed) };
     return {
@@ -85,6 +85,7 @@ export async function runCase(
         recoveredMs,
         refused,
         overlapBeforeMs,
+        lastWorkerRuns,
         silentForMs: silenceOf(workerOrders, events),
       }),
       error: null,

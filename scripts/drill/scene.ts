@@ -23,6 +23,8 @@ export interface Evidence {
   readonly workerOrders: readonly number[];
   /** Milliseconds at most for which two workers with a lease ran since the run before this one, or since the drill began. */
   readonly overlapBeforeMs: number;
+  /** Ingestion runs of the leased worker that ran last. A stale run of another worker blocks them. */
+  readonly lastWorkerRuns: number;
 }
 
 export interface Observation {
