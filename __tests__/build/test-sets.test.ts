@@ -31,6 +31,16 @@ test("every test file is in a set that CI runs, and the safety tests run on ever
   expect(commit.flat()).toEqual(expect.arrayContaining([...safety, "__tests__/e2e/lifecycle.e2e.test.ts"]));
 });
 
+test("the workflows install every program whose absence skips a test", () => {
+  const needed = sources
+    .filter((file) => file.includes(".programs.test."))
+    .flatMap((file) => [...read(file).matchAll(/missingProgram\("(\w+)"\)|"(\w+) is not on PATH"/g)])
+    .map(([, called, named]) => called ?? named);
+  const installed = ["set-up", "test-programs"].map((name) => read(`.github/actions/${name}/action.yml`)).join();
+  expect(needed).toContain("vault");
+  expect(needed.filter((program) => !new RegExp(`\\b${program}\\b`).test(installed))).toEqual([]);
+});
+
 test("no test is retried", () => {
   expect(sources.filter((file) => /\.retryTimes\(/.test(read(file)))).toEqual([]);
 });

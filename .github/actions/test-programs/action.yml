@@ -10,6 +10,7 @@ runs:
         copy() { sudo bash .ci/copy-from-image.sh "$1" "$2" /usr/local/bin; }
         copy hashicorp/nomad:2.0.5 /bin/nomad
         copy hashicorp/consul:1.21.4 /bin/consul
+        copy hashicorp/vault:2.0.1 /bin/vault
         copy oven/bun:1-debian /usr/local/bin/bun
         copy restic/restic:0.18.1 /usr/bin/restic
         copy pgsty/silo:RELEASE.2026-10-26T00-00-00Z /usr/bin/silo
