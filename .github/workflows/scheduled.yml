@@ -20,12 +20,12 @@ jobs:
       - uses: ./.github/actions/test-programs
       - if: matrix.set == 'programs'
         run: node scripts/lab/images.mjs
-      - if: startsWith(matrix.set, 'app-')
+      - if: matrix.set == 'app-functions' || matrix.set == 'app-images'
         run: git clone --depth 1 -- "${GVFX_APP_REPOSITORY:?set this repository variable to the clone URL of the app}" "$RUNNER_TEMP/app"
         env:
           GVFX_APP_REPOSITORY: ${{ vars.GVFX_APP_REPOSITORY }}
-      # As root: the containment tests create PID namespaces.
+      # As root: the containment tests create PID namespaces. With GVFX_APP_SOURCE, a lab runs the app instead of its doubles.
       - run: sudo env "PATH=$PATH" CI=true CHECKPOINT_DISABLE=1 ${APP:+"GVFX_APP_SOURCE=$APP"} node .ci/run-tests.cjs "$SET"
         env:
           SET: ${{ matrix.set }}
-          APP: ${{ startsWith(matrix.set, 'app-') && format('{0}/app', runner.temp) || '' }}
+          APP: ${{ (matrix.set == 'app-functions' || matrix.set == 'app-images') && format('{0}/app', runner.temp) || '' }}
