@@ -285,7 +285,9 @@ describeUnless(labMissing(), "the lab", () => {
       const before = (await running(JOBS.worker)).map(({ ID }) => ID);
       try {
         // Nobody on the legacy host waits for the lease, so nobody takes it.
-        expect(await gvfxLease<GiveResult>("give", "legacy", "--timeout", "6s")).toMatchObject({
+        const given = await gvfxLease<GiveResult>("give", "legacy", "--timeout", "6s");
+        if (!("releasedAfterMs" in given)) process.stderr.write(`${JSON.stringify(given)}\n`);
+        expect(given).toMatchObject({
           exit: 1,
           outcome: "not-taken",
           changed: true,

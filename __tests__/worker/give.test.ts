@@ -74,6 +74,26 @@ test("from Nomad to legacy: known when the old side gave it back", async () => {
   expect(result).toMatchObject({ outcome: "given", from: "nomad", tookMs: 1_500, releasedAfterMs: 500 });
 });
 
+test("the timeout and the reported time start at the change, however long the legacy host took to answer", async () => {
+  let time = 0;
+  const { result } = await give(
+    "nomad",
+    {},
+    {
+      now: () => time,
+      seeUnleased: async () => {
+        time += 10_000;
+        return [];
+      },
+      wait: async () => {
+        time += 250;
+        nomadTakes();
+      },
+    },
+  );
+  expect(result).toMatchObject({ outcome: "given", tookMs: 250 });
+});
+
 test("the old holder is not taken for the new one", async () => {
   consul.put(OWNER, "nomad");
   nomadTakes();

@@ -117,7 +117,7 @@ async function handOver(
   claim: ActiveClaim | undefined,
 ): Promise<GiveResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
-  const began = now();
+  let began = now();
   const isSet = owner.value === to;
   if (isSet) say(`the owner is already ${to}; waiting until it holds the lease`);
   else {
@@ -127,6 +127,7 @@ async function handOver(
     await claim?.beginDowntime(`hand the worker over to ${to}`, GIVE_TIMEOUT);
     const changed = await change(sources, to, owner);
     if (changed !== true) return changed;
+    began = now();
     say(`${sources.keys.owner}: ${owner.value} -> ${to}`);
     if (to === "legacy") say(BY_HAND);
   }
