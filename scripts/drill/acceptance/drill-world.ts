@@ -15,6 +15,7 @@ import { requireLab } from "../../systems/connect";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { frontendAddresses, rlAddresses } from "../../health/acceptance/options";
 import type { InferenceWorld } from "./inference";
+import { longestIngestionGap } from "./ingestion-gap";
 import type { Files } from "./world";
 import { requestApp } from "../../systems/app/request";
 import { callFunction } from "../../systems/convex/functions";
@@ -68,15 +69,7 @@ export function drillWorld(connection: Connection, signal: AbortSignal): Inferen
     open: (node) => nomad.open(node),
     stopCopy: (id) => nomad.stopAllocation(id),
     restartCopy: (id) => nomad.restartAllocation(id),
-    async longestIngestionGap(since) {
-      const times = [
-        ...new Set((await Promise.all(pairs.map((pair) => data.times("orderbook", pair, since)))).flat()),
-      ].sort((a, b) => a - b);
-      return Math.max(
-        0,
-        ...[...times, await data.now()].map((time, index) => time - (index === 0 ? since : times[index - 1])),
-      );
-    },
+    longestIngestionGap: (since) => longestIngestionGap(data, pairs, since),
     files: convexFiles(convexAddress(connection, "nomad"), signal),
     // In production the service infers by a model alone (strict inference): a small one is trained first, once.
     infer: async (gateway) =>

@@ -1,0 +1,24 @@
+import { longestIngestionGap } from "../../../../scripts/drill/acceptance/ingestion-gap";
+
+/** A double of a store whose queries take 7 s. The worker writes a row in every second in which it runs. */
+function slowStore(runs: (second: number) => boolean) {
+  let seconds = 20;
+  return {
+    now: async () => seconds * 1_000,
+    times: async () => {
+      const written = Array.from({ length: seconds + 1 }, (_, second) => second).filter(runs);
+      seconds += 7;
+      return written.map((second) => second * 1_000);
+    },
+  };
+}
+
+test.each<[string, (second: number) => boolean, number]>([
+  ["a slow query is no gap", () => true, 1_000],
+  ["a gap at the start", (second) => second >= 8, 8_000],
+  ["a gap in the middle", (second) => second <= 5 || second >= 14, 9_000],
+  ["a gap that has not ended", (second) => second <= 10, 10_000],
+  ["no row at all", () => false, 20_000],
+])("%s", async (_title, runs, expected) => {
+  expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0)).toBe(expected);
+});
