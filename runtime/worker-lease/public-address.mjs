@@ -13,8 +13,8 @@ const ANSWER_MS = 2_000;
 /** Between two looks while all is well: they ask a third party's site. */
 const EVERY_MS = 10_000;
 const AGAIN_MS = 500;
-/** Two looks agree by then. Nomad tries the node five times, and another one after that. */
-const LEAVES_AFTER_MS = 1_000;
+/** Two looks agree by then; the second comes a little less than a second after the first answer. Nomad tries the node five more times before another. */
+const LEAVES_AFTER_MS = 600;
 /** The sites that tell addresses are no part of trading: a worker that cannot learn its own waits no longer than this. */
 const UNKNOWN_MS = 15_000;
 /** Exit code, as sysexits.h has it for a temporary failure. */

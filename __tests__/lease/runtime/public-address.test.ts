@@ -78,6 +78,15 @@ test("behind another one it is not, and a second later another node is tried", a
   expect(lines.map(({ level }) => level)).toEqual(["warning", "info", "warning"]);
 });
 
+test("the second look ends it, although it comes less than a second after the first answer", async () => {
+  says = ANOTHER;
+  const { tell } = leased();
+  await tell(FREE);
+  expect(left).toEqual([]);
+  await tell(FREE, 800);
+  expect([asked, left.length]).toEqual([2, 1]);
+});
+
 test("a worker that runs behind another one gives the lease back", async () => {
   const { tell } = leased();
   await tell(RENEWED);
