@@ -28,6 +28,10 @@ export async function findCarriedRate(url: string): Promise<void> {
     (idle) => idle >= AT_REST_SHARE,
     { ms: REST.milliseconds, everyMs: 0 },
   );
+  if (carriedRate() > 0) {
+    process.stderr.write(`GVFX_E2E_RATE sets ${carriedRate()} requests a second\n`);
+    return;
+  }
   process.env.GVFX_E2E_RATE = "0";
   for (const rate of RATES) {
     const idle = await idleDuring(startLoad({ url, rate, duration: Duration.seconds(8) }).done);
