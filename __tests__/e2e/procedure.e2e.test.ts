@@ -28,7 +28,7 @@ const MOVES = movesFolder(environment.name);
 /** What the procedure promises. */
 const REHEARSAL_GOAL_S = 600;
 const INGESTION_GAP_GOAL_MS = 5_000;
-/** Of either way, with the lab's watch of two minutes, and what a resumed step looks at again. */
+/** Of either way, with the lab's watch, and what a resumed step looks at again. */
 const A_WAY_MS = 600_000;
 const LAST_STEP_PASSED = /^(\d+)\/\1 [^]*^ +pass: /m;
 

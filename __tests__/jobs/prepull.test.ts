@@ -11,6 +11,7 @@ import { IMAGE_ROLES, type ImageLock } from "../../contracts/images";
 import { JOB_KEYS } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
+import { lab } from "../../environments/lab";
 import { environment, pinned, unpinned } from "./worked-example";
 
 const imagesOf = ({ TaskGroups }: ApiJob): string[] =>
@@ -69,6 +70,10 @@ test("stays registered when it has ended, and never runs twice at once", () => {
     ProhibitOverlap: true,
     TimeZone: "UTC",
   });
+});
+
+test("runs daily in the lab, where each run stalls the shared host", () => {
+  expect(renderJob(imagesJob(parseEnvironment("lab", lab), pinned)).Periodic?.Specs).toEqual(["0 0 * * *"]);
 });
 
 test("no run outlasts what a pull and its retries may take, so the next one starts", () => {

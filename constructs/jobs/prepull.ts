@@ -21,12 +21,15 @@ import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
 /** Bounds how long a new image is on the nodes of its deploy alone. Each run leaves one ended allocation an image and node, of which a node keeps 50. */
 const INTERVAL = Duration.hours(1);
+/** A run starts two dozen containers at once, which stalls a lab: its machines share one host. `lab up` pulls the images itself. */
+const LAB_INTERVAL = Duration.days(1);
 
 /** The largest image, with the ML parts, is some 4 GB: at 20 Mbit/s a good 27 minutes. Docker keeps the layers that it has, so another try goes on from there. */
 const PULL_LIMIT = Duration.minutes(30);
 
 export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
+  const interval = env.lab ? LAB_INTERVAL : INTERVAL;
   return {
     id: JOBS.images,
     region: env.nomad.region,
@@ -34,13 +37,13 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.images,
     rationale:
-      `every ${INTERVAL}: how long a new image may be on one node only; ${PULL_LIMIT} for a pull: ` +
+      `every ${interval}: how long a new image may be on one node only; ${PULL_LIMIT} for a pull: ` +
       `the largest image over a home line; the next run retries a failed pull, and no deploy waits for it`,
     group: {
       kind: "sysbatch",
       parallel: true,
       name: "images",
-      interval: INTERVAL,
+      interval,
       constraints: onAppNodes(env),
       ports: [],
       services: [],
