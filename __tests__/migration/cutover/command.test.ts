@@ -100,6 +100,26 @@ test("data that a roll-back left where it was can be asked back afterwards", asy
   expect(ledger.lines()).toContain("ended data-back: pass");
 });
 
+test("a finished cutover runs again after it was reverted manually", async () => {
+  await cutover("run");
+  await world.lease.assign("legacy");
+  for (const name of ["worker", "api", "frontend"] as const) await world.legacy.start(name);
+  await world.setSwitch("traffic", "legacy");
+  expect(await cutover("run")).toMatchObject({ status: 0, out: expect.stringContaining("is done") });
+  expect([await world.switches(), world.most]).toMatchObject([{ owner: "nomad", traffic: "nomad" }, 1]);
+});
+
+test.each([
+  ["worker", () => world.legacy.stop("worker").then(() => world.lease.assign("nomad"))],
+  ["traffic", () => world.setSwitch("traffic", "nomad")],
+])("a finished rollback runs again after the %s was given to Nomad manually", async (_what, giveToNomad) => {
+  await cutover("run");
+  await cutover("roll-back");
+  await giveToNomad();
+  expect(await cutover("roll-back")).toMatchObject({ status: 0, out: expect.stringContaining("is back at legacy") });
+  expect([await world.switches(), world.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
+});
+
 describe("a plan that was kept", () => {
   let file: string;
   beforeEach(async () => {

@@ -15,7 +15,7 @@ import { cutoverLedger, cutoverWorld, dataMoveVerdict, type CutoverAccess } from
 import { planSchema, sha256, type Direction, type Plan } from "./entry";
 import { runCutover, type Execution } from "./procedure";
 import type { Ledger } from "./ledger";
-import { planCutover, type Planned } from "./planner";
+import { planCutover, type PlanInputs, type Planned } from "./planner";
 import { CUTOVER } from "./half-done";
 import { readLiveState, formatLiveState } from "./live-state";
 import { cutoverSettings, type CutoverSettings } from "./settings";
@@ -83,12 +83,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   const planned = async (
     { env, now }: CommandContext,
-    { ledger, settings, dataMove }: CutoverSession,
+    { ledger, settings, dataMove, world }: CutoverSession,
     direction: Direction,
     data = false,
   ): Promise<Planned> => {
     const [entries, verdict] = await Promise.all([ledger.entries(), dataMove()]);
-    return planCutover({
+    const inputs: PlanInputs = {
       environment: env.name,
       settings: env.cutover,
       retired: env.legacy.retired,
@@ -99,6 +99,14 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       now: now().toISOString(),
       order: cutoverSteps(settings).order,
       commands: settings.commands,
+    };
+    const byLedger = planCutover(inputs);
+    if (!("problems" in byLedger && byLedger.atItsEnd)) return byLedger;
+    // `lease give` and the guardian change the switches without an entry in this ledger.
+    const { owner, traffic } = await world().switches();
+    return planCutover({
+      ...inputs,
+      reverted: [owner, traffic].includes(direction === "forward" ? "legacy" : "nomad"),
     });
   };
 

@@ -30,6 +30,8 @@ export interface PlanInputs {
   readonly direction: Direction;
   /** With a roll-back: also the data. */
   readonly data?: boolean;
+  /** The worker or the traffic is at the other side, whatever the ledger says: a finished procedure is planned again. */
+  readonly reverted?: boolean;
   /** ISO time. */
   readonly now: string;
   readonly order: StepOrder;
@@ -59,7 +61,7 @@ export function planCutover(inputs: PlanInputs): Planned {
   // Asked for once, the data goes back also when the command that goes on does not say so again.
   const data = inputs.data === true || (goesOn && state.plan?.data === true);
   const problems = problemsOf(inputs, state);
-  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(direction, state) };
+  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(inputs, state) };
   const all = order[direction].filter(({ id }) => id !== DATA_BACK || data);
   const steps = goesOn ? remaining(all, state) : all;
   const plan = {
@@ -77,14 +79,12 @@ export function planCutover(inputs: PlanInputs): Planned {
   };
 }
 
-function isAtItsEnd(direction: Direction, { plan, finished, begunForward }: LedgerState): boolean {
-  return plan?.direction === direction && finished && (direction === "forward" || begunForward.size === 0);
+function isAtItsEnd({ direction, reverted }: PlanInputs, { plan, finished, begunForward }: LedgerState): boolean {
+  return !reverted && plan?.direction === direction && finished && (direction === "forward" || begunForward.size === 0);
 }
 
-function problemsOf(
-  { environment, retired, evidence, direction, data, commands }: PlanInputs,
-  state: LedgerState,
-): string[] {
+function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
+  const { environment, retired, evidence, direction, data, commands } = inputs;
   const { plan, finished } = state;
   const problems: string[] = [];
   if (plan && plan.environment !== environment)
@@ -97,7 +97,7 @@ function problemsOf(
       problems.push(
         `a rollback is unfinished, and a cutover would conflict with it. Fix: finish it: ${commands.rollBack}`,
       );
-    if (isAtItsEnd(direction, state))
+    if (isAtItsEnd(inputs, state))
       problems.push(`the cutover is already done; for details: ${commands.status}; to roll back: ${commands.rollBack}`);
     if (evidence.dataMove !== "pass")
       problems.push(
@@ -107,7 +107,7 @@ function problemsOf(
   } else {
     if (!plan) problems.push(`no cutover has started, so there is nothing to roll back: ${commands.status}`);
     // Legacy's data may be asked back later, and an earlier version may have left it where it was.
-    else if (isAtItsEnd(direction, state) && !(data && evidence.dataMove === "pass"))
+    else if (isAtItsEnd(inputs, state) && !(data && evidence.dataMove === "pass"))
       problems.push(
         `the rollback is already done; for details: ${commands.status}; to cut over again: ${commands.run}`,
       );
