@@ -115,8 +115,11 @@ async function awaitMonitorMidpoint(): Promise<void> {
 /** In its entries of the cutover's ledger that are about the worker. */
 async function guardianSaid(since: Date): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
-  const entries = await nomadJson<{ Path: string }[]>(`/v1/vars?prefix=${GUARDIAN_LEDGER}&${at}`);
-  const all = entries.map(({ Path }) => nomadJson<{ Items: Record<string, string> }>(`/v1/var/${Path}?${at}`));
+  const entries = await nomadJson<{ Path: string; CreateTime: number }[]>(`/v1/vars?prefix=${GUARDIAN_LEDGER}&${at}`);
+  // Nomad accepts 100 connections from one address, and the ledger grows by an entry a minute.
+  const all = entries
+    .filter(({ CreateTime }) => CreateTime / 1e6 >= since.getTime())
+    .map(({ Path }) => nomadJson<{ Items: Record<string, string> }>(`/v1/var/${Path}?${at}`));
   return (await Promise.all(all))
     .filter(({ Items }) => Items.kind === "one-worker" && new Date(Items.at) >= since)
     .map(({ Items }) => Items.summary);
