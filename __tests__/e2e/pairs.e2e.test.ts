@@ -220,6 +220,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     const { status, said } = await gvfx("cutover roll-back");
     expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("is back at legacy")]);
     expect(said).toContain("which matches the move's snapshot");
+    expect((await gvfx("cutover status")).said).toMatch(/: rolled back[^]*to cut over again: .*\n$/);
     const { output } = await onLegacy('. backend/.env; echo "$CONVEX_URL"');
     expect(isSource(output.trim(), moveSettings(environment))).toBe(true);
     expect(

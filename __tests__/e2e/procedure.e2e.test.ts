@@ -159,7 +159,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
   }, 480_000);
 
   test(
-    "legacy to Nomad, back, and again, under 200 requests a second: none fails, nothing is lost, the worker is one",
+    "legacy to Nomad, back, and again, under load: no request fails, no write is lost, and one worker runs",
     async () => {
       const under = await load();
       const [since, began] = [new Date(), Date.now()];

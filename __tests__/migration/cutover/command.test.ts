@@ -105,6 +105,7 @@ test("a finished cutover runs again after it was reverted manually", async () =>
   await world.lease.assign("legacy");
   for (const name of ["worker", "api", "frontend"] as const) await world.legacy.start(name);
   await world.setSwitch("traffic", "legacy");
+  expect((await cutover("status")).out).toMatch(/^REVERTED SINCE: .* now at legacy\..* cutover run$/m);
   expect(await cutover("run")).toMatchObject({ status: 0, out: expect.stringContaining("is done") });
   expect([await world.switches(), world.most]).toMatchObject([{ owner: "nomad", traffic: "nomad" }, 1]);
 });
@@ -116,8 +117,18 @@ test.each([
   await cutover("run");
   await cutover("roll-back");
   await giveToNomad();
+  expect(JSON.parse((await cutover("status", "--json")).out).now).toMatch(/now at Nomad\..* cutover roll-back$/);
   expect(await cutover("roll-back")).toMatchObject({ status: 0, out: expect.stringContaining("is back at legacy") });
   expect([await world.switches(), world.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
+});
+
+test("the status of a finished cutover says so when Consul cannot confirm it", async () => {
+  await cutover("run");
+  jest.spyOn(world, "switches").mockRejectedValue(new Error("no leader"));
+  expect(await cutover("status")).toMatchObject({
+    status: 0,
+    out: expect.stringMatching(/ledger's record only\..*no leader/),
+  });
 });
 
 describe("a plan that was kept", () => {

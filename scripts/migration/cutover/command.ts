@@ -17,7 +17,7 @@ import { runCutover, type Execution } from "./procedure";
 import type { Ledger } from "./ledger";
 import { planCutover, type PlanInputs, type Planned } from "./planner";
 import { CUTOVER } from "./half-done";
-import { readLiveState, formatLiveState } from "./live-state";
+import { checkFinished, formatLiveState, isReverted, readLiveState } from "./live-state";
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
 import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./text";
@@ -102,12 +102,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     };
     const byLedger = planCutover(inputs);
     if (!("problems" in byLedger && byLedger.atItsEnd)) return byLedger;
-    // `lease give` and the guardian change the switches without an entry in this ledger.
-    const { owner, traffic } = await world().switches();
-    return planCutover({
-      ...inputs,
-      reverted: [owner, traffic].includes(direction === "forward" ? "legacy" : "nomad"),
-    });
+    return planCutover({ ...inputs, reverted: await isReverted(world(), direction) });
   };
 
   const perform = async (
@@ -206,6 +201,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     .addHelpText(
       "after",
       "\nReads the ledger. While a cutover or a data move is unfinished on any machine, it also checks which worker runs. " +
+        "After a finished cutover or rollback, it warns if the worker or the traffic has moved since. " +
         "Changes nothing.\nExit status: 0 when no procedure is unfinished, 1 when one is, 2 on an error.",
     )
     .action(
@@ -215,8 +211,9 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const { name } = task.env;
         const status = cutoverStatus(await ledger.entries(), cutoverSteps(settings), settings);
         const others = await here.others();
-        const isOpen = status.state === "stopped" || status.state === "open" || others.length > 0;
-        const runs = isOpen ? await now(task) : undefined;
+        const { state, direction } = status;
+        const isOpen = state === "stopped" || state === "open" || others.length > 0;
+        const runs = isOpen ? await now(task) : direction && (await checkFinished(here.world, direction, settings));
         task.printResult({ environment: name, ...status, others, now: runs }, () =>
           [formatStatus(name, status), ...others, ...(runs ? [runs] : [])].join("\n"),
         );

@@ -1,4 +1,5 @@
 /** What runs at this moment: the first thing that an operator must know when a cutover stands still. */
+import type { Direction } from "./entry";
 import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
@@ -24,4 +25,25 @@ export function formatLiveState({ workers, hidden, traffic }: LiveState, { comma
         ? `NOW ${workers.length} WORKERS RUN, and both trade: ${workers.join(" and ")}. Stop the extra one: ${commands.lease}`
         : `NOW NO WORKER RUNS${unseen}: nothing is ingested, and open trades are unmonitored`;
   return `${worker}. Traffic goes to ${traffic ?? "legacy"}.`;
+}
+
+/** `lease give` and the guardian change the switches without an entry in the cutover's ledger. */
+export async function isReverted(world: Pick<CutoverWorld, "switches">, finished: Direction): Promise<boolean> {
+  const { owner, traffic } = await world.switches();
+  return [owner, traffic].includes(finished === "forward" ? "legacy" : "nomad");
+}
+
+/** @returns a warning, unless the switches confirm the finished procedure */
+export async function checkFinished(
+  world: () => Pick<CutoverWorld, "switches">,
+  finished: Direction,
+  { commands }: CutoverSettings,
+): Promise<string | undefined> {
+  const [side, again] = finished === "forward" ? ["legacy", commands.run] : ["Nomad", commands.rollBack];
+  try {
+    if (!(await isReverted(world(), finished))) return undefined;
+    return `REVERTED SINCE: the worker or the traffic is now at ${side}. Check: ${commands.lease}; to repeat the procedure: ${again}`;
+  } catch (error) {
+    return `This is the ledger's record only. Could not check where the worker and the traffic are now (${(error as Error).message}): ${commands.lease}`;
+  }
 }
