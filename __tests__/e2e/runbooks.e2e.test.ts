@@ -143,6 +143,10 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     const operator = new Operator(LAB);
     const [find, worker, , returns] = await operator.open(nodeLoss);
     await moveWorkerOffDataNode(operator);
+    // A drain migrates an allocation only once its health is known.
+    await eventually(60, async () =>
+      expect(await running(JOBS.worker)).toMatchObject([{ DeploymentStatus: { Healthy: true } }]),
+    );
     const [old] = await running(JOBS.worker);
     await gvfxLab("break", "kill", otherNode);
     try {
