@@ -101,7 +101,7 @@ export function sameFault(a: Broken, b: Broken): boolean {
 export function describeBroken({ fault, name, container, within, since, until }: Broken): string {
   const state: Readonly<Record<Fault, string>> = {
     stop: "is stopped",
-    kill: "was killed",
+    kill: "is down (killed)",
     pause: "is paused",
     partition: "is cut off",
     quorum: "is cut off from the other Nomad servers",
