@@ -33,7 +33,7 @@ export async function isReverted(world: Pick<CutoverWorld, "switches">, finished
   return [owner, traffic].includes(finished === "forward" ? "legacy" : "nomad");
 }
 
-/** @returns a warning, unless the switches confirm the finished procedure */
+/** @returns a warning if the switches point to the other side, or cannot be read */
 export async function checkFinished(
   world: () => Pick<CutoverWorld, "switches">,
   finished: Direction,
