@@ -5,10 +5,10 @@ function slowStore(runs: (second: number) => boolean) {
   let seconds = 20;
   return {
     now: async () => seconds * 1_000,
-    times: async () => {
+    times: async (_feed: string, _pair: string, since: number) => {
       const written = Array.from({ length: seconds + 1 }, (_, second) => second).filter(runs);
       seconds += 7;
-      return written.map((second) => second * 1_000);
+      return written.map((second) => second * 1_000).filter((time) => time >= since);
     },
   };
 }
@@ -21,4 +21,11 @@ test.each<[string, (second: number) => boolean, number]>([
   ["no row at all", () => false, 20_000],
 ])("%s", async (_title, runs, expected) => {
   expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0)).toBe(expected);
+});
+
+test.each<[string, (second: number) => boolean, number]>([
+  ["a gap that spans the start counts from its last row", (second) => second <= 8 || second >= 15, 7_000],
+  ["a gap that ended before the start does not count", (second) => second <= 2 || second >= 9, 1_000],
+])("%s", async (_title, runs, expected) => {
+  expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 10_000)).toBe(expected);
 });
