@@ -93,6 +93,11 @@ describeUnless(labMissing(), "the lab", () => {
     });
   }, 90_000);
 
+  test.each(environment.nodes)("$name has cgroup v2, or its jobs weigh as much as eight threads", async ({ name }) => {
+    const script = "cd /sys/fs/cgroup; if [ -e cgroup.controllers ]; then echo v2; else cat cpu/docker/cpu.shares; fi";
+    expect((await inMachine(name, "sh", "-c", script)).output.trim()).toMatch(/^(v2|8192)$/);
+  });
+
   describe("without a token, or with one for something else, everything is refused", () => {
     test("Nomad's API", async () => {
       for (const path of ["/v1/jobs", "/v1/nodes", `/v1/var/gvfx/market?namespace=${namespace}`, "/v1/agent/self"])
