@@ -1,4 +1,5 @@
 /** The app's own frontend and RL service in the lab. Runs when GVFX_APP_SOURCE names a checkout. */
+import { readFileSync } from "node:fs";
 import type { Browser } from "playwright-core";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { kvPaths } from "../../contracts/kv";
@@ -12,7 +13,7 @@ import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { describeUnless } from "../systems/terraform/terraform";
-import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace } from "./lab-fixture";
+import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, UP_OUTPUT } from "./lab-fixture";
 
 const FRONTEND = "http://127.0.0.1:13000";
 const RL_SERVICE = "http://127.0.0.1:19101";
@@ -23,6 +24,15 @@ const { markets } = environment;
 const source = appSourceOf(process.env);
 const missing = (image: string) =>
   labMissing() ?? (source && builtImages(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
+
+describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "a lab with the app", () => {
+  test("has every image on both nodes before it deploys a job", () => {
+    const output = readFileSync(UP_OUTPUT, "utf8");
+    const start = output.indexOf("] data-plane:");
+    expect(start).toBeGreaterThan(0);
+    expect(output.slice(0, start)).toMatch(/all to both nodes: \d+ of \d+ pushed/);
+  });
+});
 
 describeUnless(missing("frontend"), "the real frontend", () => {
   let browser: Browser;

@@ -119,10 +119,12 @@ export async function labUp(
       run: () => startForeignWork(env, labAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
     },
   ];
+  const dataPlane = [deploy("data-plane", "Postgres, MinIO, Convex"), ...functions];
   const platform: Steps = [
     { parallel: [machines, [firstImages]] },
     synth,
-    { parallel: [[deploy("data-plane", "Postgres, MinIO, Convex"), ...functions], [allImages]] },
+    // The app's own images are gigabytes: a job that starts during their transfer can miss its healthy deadline.
+    ...(appSource ? [allImages, ...dataPlane] : [{ parallel: [dataPlane, [allImages]] }]),
     synth,
     // Until the worker has an owner, these two stacks do not need each other.
     {
