@@ -34,10 +34,10 @@ test("every test file is in a set that CI runs, and the safety tests run on ever
 test("the workflows install every program whose absence skips a test", () => {
   const needed = sources
     .filter((file) => file.includes(".programs.test."))
-    .flatMap((file) => [...read(file).matchAll(/missingProgram\("(\w+)"\)|"(\w+) is not on PATH"/g)])
+    .flatMap((file) => [...read(file).matchAll(/(?<![.\w])(?:missingProgram|has)\("(\w+)"\)|"(\w+) is not on PATH"/g)])
     .map(([, called, named]) => called ?? named);
   const installed = ["set-up", "test-programs"].map((name) => read(`.github/actions/${name}/action.yml`)).join();
-  expect(needed).toContain("vault");
+  expect(needed).toEqual(expect.arrayContaining(["vault", "zsh"]));
   expect(needed.filter((program) => !new RegExp(`\\b${program}\\b`).test(installed))).toEqual([]);
 });
 

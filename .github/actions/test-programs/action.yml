@@ -6,7 +6,7 @@ runs:
     - shell: bash
       run: |
         sudo apt-get update --quiet
-        sudo apt-get install --quiet --yes --no-install-recommends age haproxy postgresql tini
+        sudo apt-get install --quiet --yes --no-install-recommends age haproxy lsof postgresql tini zsh
         copy() { sudo bash .ci/copy-from-image.sh "$1" "$2" /usr/local/bin; }
         copy hashicorp/nomad:2.0.5 /bin/nomad
         copy hashicorp/consul:1.21.4 /bin/consul
