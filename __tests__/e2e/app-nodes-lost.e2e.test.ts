@@ -94,7 +94,12 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
   step("the app runs, and nothing trades until the operator says so", 12, async () => {
     const operator = await openShell();
     const since = new Date();
-    await operator.act(app);
+    const purger = new Operator(WITNESS_LEFT);
+    await purger.open(nodeLoss);
+    const [start, purge, deploy] = app.actions!;
+    await operator.follow(start);
+    await purger.follow(purge);
+    await operator.follow(deploy);
     await operator.runAll(app.look);
     expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
     expect(await runsSince(since)).toEqual([]);

@@ -90,3 +90,13 @@ test("what they link to is there", () => {
   expect(links.length).toBeGreaterThan(5);
   expect(links.filter((path) => !existsSync(path) && !pages.some(({ file }) => file === path))).toEqual([]);
 });
+
+test("after both app nodes are lost, every service job gets a new deployment, and no restored job is purged", () => {
+  const { text } = pages.find(({ file }) => file.endsWith("app-nodes-lost.md"))!;
+  const purged = /`nomad job stop -purge -detach ([^`]+)`/.exec(text)![1].split(" ");
+  const restored = ["gvfx-postgres", "gvfx-objectstore", "gvfx-convex", "gvfx-api", "gvfx-worker"];
+  const services = readdirSync("deploy/nomad")
+    .filter((file) => /^ {2}type += "service"$/m.test(readFileSync(join("deploy/nomad", file), "utf8")))
+    .map((file) => file.replace(".nomad.hcl", ""));
+  expect([...purged, ...restored].sort()).toEqual(services.sort());
+});

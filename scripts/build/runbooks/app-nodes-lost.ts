@@ -1,9 +1,17 @@
 /** Both app nodes are lost with their disks, and the witness is left. */
-import { JOBS } from "../../../contracts/services";
+import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { DATA_JOBS } from "../../data/restore/jobs";
+import { APP_JOBS } from "../../data/restore/types";
 import { firstDeployCredentials, restoreFromS3, resumeTrading, stopTrading, verifyRecovery } from "./recovery";
 import type { Runbook } from "./runbook";
 import { code } from "./shell";
+
+/** Service jobs that keep the deployment Nomad began on the blank machines. A restore gives the others a new one. */
+function listUnrestoredJobs(env: Environment): string[] {
+  const excluded = [...DATA_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];
+  return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
+}
 
 export function appNodesLost(env: Environment, gvfx: string): Runbook {
   const { name, volumesRoot } = nodeWithoutData(env);
@@ -35,7 +43,8 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
       {
         title: "replace both machines",
         actions: [
-          "If data-plane was last deployed with `dataPlane.initializeEmptyVolumes`, " +
+          "Open a second shell with [the operator's token](node-loss.md#check) for `nomad` commands. " +
+            "If data-plane was last deployed with `dataPlane.initializeEmptyVolumes`, " +
             `unset it, and stop ${JOBS.postgres} and ${JOBS.objectstore} in Nomad now, or they would initialize the empty disks.`,
           "[Remove both nodes, and prepare their replacements](node-loss.md#4-the-node-returns-or-is-replaced), copying the files from the witness.",
           `Install both in one deploy: ${code(`${gvfx} deploy foundation`)}.`,
@@ -51,14 +60,14 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
         title: "start the app without its worker",
         actions: [
           `Finish the restore: ${code(`${gvfx} data restore --start`)}.`,
-          `Reschedule the jobs pinned to the old machines: ${code(`${gvfx} deploy app cutover`)}.`,
+          "Jobs that Nomad started on the blank machines can miss their healthy deadline during the image pulls, or wait for a lost node. " +
+            `A deploy fixes neither, so remove them, in the second shell: ${code(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
+          `Deploy them again, and reschedule the jobs pinned to the old machines: ${code(`${gvfx} deploy app cutover`)}.`,
         ],
         proves: "the app has started",
         normal: "no failed deployment",
         look: [`${gvfx} why`],
-        otherwise: [
-          `If metrics wait for a lost node: ${code("nomad job stop -purge gvfx-metrics")}, and deploy app again.`,
-        ],
+        otherwise: ["Fix the cause that it names, then remove and deploy that job again."],
       },
       resumeTrading(gvfx),
     ],
