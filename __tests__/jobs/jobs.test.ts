@@ -96,11 +96,14 @@ describe("the worker", () => {
 });
 
 describe("the data plane", () => {
-  test("has five minutes to become healthy, also where a new version of the API has less", () => {
-    const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
-    const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;
-    expect([deadline("postgres"), deadline("api")]).toEqual([300e9, 90e9]);
-  });
+  test.each(["postgres", "objectstore", "convex", "metrics"] as const)(
+    "%s keeps data, and has five minutes to become healthy even where the API has less",
+    (stateful) => {
+      const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
+      const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;
+      expect([deadline(stateful), deadline("api")]).toEqual([300e9, 90e9]);
+    },
+  );
 
   test.each(["postgres", "objectstore", "convex"] as const)("%s is single and on the data node", (key) => {
     const [group] = rendered(key).TaskGroups;

@@ -18,6 +18,7 @@ import {
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
 import { secretAccess } from "../jobs/secret-syntax";
+import { statefulDeadline } from "../jobs/stateful";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -68,7 +69,8 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
-      update: updatePolicy(env),
+      // Before it starts, it copies its history or pulls its images onto a replaced node.
+      update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       // Nomad warns at 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [prometheus(env, lock), exporter(env, lock)],
