@@ -95,16 +95,16 @@ describe("the worker", () => {
   });
 });
 
-describe("the data plane", () => {
-  test.each(["postgres", "objectstore", "convex", "metrics"] as const)(
-    "%s keeps data, and has five minutes to become healthy even where the API has less",
-    (stateful) => {
-      const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
-      const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;
-      expect([deadline(stateful), deadline("api")]).toEqual([300e9, 90e9]);
-    },
-  );
+test.each(["postgres", "objectstore", "convex", "metrics"] as const)(
+  "%s keeps data, and has five minutes to become healthy even where the API has less",
+  (stateful) => {
+    const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
+    const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;
+    expect([deadline(stateful), deadline("api")]).toEqual([300e9, 90e9]);
+  },
+);
 
+describe("the data plane", () => {
   test.each(["postgres", "objectstore", "convex"] as const)("%s is single and on the data node", (key) => {
     const [group] = rendered(key).TaskGroups;
     expect(group.Count).toBe(1);
