@@ -74,6 +74,16 @@ test("a second operator is refused with who is at it", async () => {
   expect(ledger.texts).toEqual([]);
 });
 
+test("a lost lock is reported as such, and the same command resumes", async () => {
+  ledger.afterAppend = async (body) => {
+    if (body.kind === "ended" && body.step === "preflight") ledger.lost.abort();
+  };
+  expect((await operator.reads("the lock is lost", "run")).status).toBe(130);
+  expect(world.changes).toEqual([]);
+  ledger.afterAppend = async () => undefined;
+  expect(await cutover("run")).toMatchObject({ status: 0 });
+});
+
 test("interrupted with no worker anywhere, it says so, here and from another machine", async () => {
   await cutover("run");
   world.before = async (call) => {

@@ -12,6 +12,8 @@ import { LedgerMoved, type HeldLock, type Ledger, type LockHolder } from "../../
 export class MemoryLedger implements Ledger {
   readonly texts: string[] = [];
   holder: LockHolder | undefined;
+  /** Abort it to lose the lock that is held. */
+  lost = new AbortController();
   private seconds = 0;
   /** What is appended next goes this way first. */
   beforeAppend: (body: EntryBody) => Promise<void> = async () => undefined;
@@ -39,9 +41,10 @@ export class MemoryLedger implements Ledger {
   lock(): Promise<HeldLock | LockHolder> {
     if (this.holder) return Promise.resolve(this.holder);
     this.holder = { held: false, who: "operator@laptop, process 1", since: "2026-01-01T12:00:00.000Z" };
+    this.lost = new AbortController();
     return Promise.resolve({
       held: true,
-      signal: new AbortController().signal,
+      signal: this.lost.signal,
       release: () => Promise.resolve(void (this.holder = undefined)),
     });
   }

@@ -1,4 +1,4 @@
-import { changesByTerraform, checkPlans } from "../../../scripts/migration/cutover/world/plans";
+import { checkPlans } from "../../../scripts/migration/cutover/world/plans";
 import { RunFailed } from "../../../scripts/systems/run";
 
 const signal = new AbortController().signal;
@@ -24,16 +24,6 @@ test("every stack is planned, also after one that cannot be, and Terraform's own
     ["app", "changes"],
     ["cutover", { problem: "terraform is not installed" }],
   ]);
-});
-
-test("the stacks are synthesized once for all questions", async () => {
-  const did: string[] = [];
-  const hasChanges = changesByTerraform({
-    synthesize: async () => void did.push("synth"),
-    hasChanges: async (stack) => (did.push(stack), stack === "cutover"),
-  });
-  expect([await hasChanges("app"), await hasChanges("cutover")]).toEqual([false, true]);
-  expect(did).toEqual(["synth", "app", "cutover"]);
 });
 
 test("interrupted, nothing more is planned", async () => {

@@ -243,6 +243,7 @@ function exitCode(execution: Execution): number {
     case "stopped":
       return EXIT_CODES[execution.verdict];
     case "interrupted":
+    case "lock-lost":
       return EXIT.interrupted;
     default:
       return 1;
@@ -288,7 +289,7 @@ const RUN_HELP = `
 Safe to interrupt, kill and rerun: every step is idempotent, and the ledger in Nomad records the progress.
 Only one operator can run it at a time.
 Exit status: 0 on success, 1 when a gate or trigger fails or the run is refused, 2 on an error,
-3 when a gate is inconclusive, 130 when interrupted.`;
+3 when a gate is inconclusive, 130 when interrupted or its lock is lost.`;
 const CREDENTIALS = `
 Reads NOMAD_TOKEN and CONSUL_HTTP_TOKEN (the cutover operator's), NOMAD_CACERT and CONSUL_CACERT (PEM files), and the
 variables that gvfx doctor, gvfx smoke, gvfx data and Terraform read. The lab (GVFX_ENV=lab) needs none.`;

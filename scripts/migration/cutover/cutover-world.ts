@@ -167,7 +167,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
       return foldChecks(looks.flat(), settings.commands.doctor);
     },
     plans: (ended) =>
-      checkPlans({ stacks: STACK_IDS, hasChanges: changesByTerraform(new Terraform(env)), signal: ended }),
+      checkPlans({ stacks: STACK_IDS, hasChanges: changesByTerraform(env.name, new Terraform(env)), signal: ended }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
     dataMove: async () => readDataMove(await evidence.evidence(), movesFolder(env.name)),
     snapshotKept: (path) => snapshotKept(path, check),

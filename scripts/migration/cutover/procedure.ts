@@ -43,6 +43,8 @@ export type Execution =
   /** A roll-back trigger fails. The step was not begun. */
   | { readonly outcome: "triggered"; readonly step: string; readonly detail: string }
   | { readonly outcome: "interrupted"; readonly step: string }
+  /** The ledger's lock or the claim was lost, which stops a run as an interrupt does. */
+  | { readonly outcome: "lock-lost"; readonly step: string }
   /** Nothing was done. */
   | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: LockHolder }
   | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly Entry[] };
@@ -96,7 +98,8 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     beforeStep: plan.direction === "forward" ? checkTriggers : undefined,
     afterStep: checkGate,
     onFailure(step, error) {
-      if (error instanceof Interrupted) throw new Stopped({ outcome: "interrupted", step });
+      if (error instanceof Interrupted)
+        throw new Stopped({ outcome: options.signal.aborted ? "interrupted" : "lock-lost", step });
     },
     async onSuccess() {
       if (!replayLedger(entries).finished) await record({ kind: "finished" });

@@ -54,6 +54,14 @@ export function formatExecution(
       ].join("\n");
     case "interrupted":
       return `Interrupted at ${execution.step}. Resume: ${again}${direction === "forward" ? `; or roll back: ${commands.rollBack}` : ""}`;
+    case "lock-lost":
+      return [
+        `Stopped at ${execution.step}: this run lost its lock or its claim, so another run could start.`,
+        "  Nomad did not respond in time, this machine was suspended or overloaded, or the claim was removed.",
+        `  Fix: check for another run: ${commands.status}`,
+        `  then: ${again}`,
+        ...(direction === "forward" ? [`  or roll back: ${commands.rollBack}`] : []),
+      ].join("\n");
     case "refused":
       if (execution.why === "locked")
         return `Refused: another run is in progress (${execution.holder.who}, since ${execution.holder.since}). Nothing was changed. Check its progress: ${commands.status}`;

@@ -1,5 +1,6 @@
 /** Whether a deploy would change anything, stack by stack, as Terraform says it. */
 import { RunFailed } from "../../../systems/run";
+import { synthesizeInChild } from "../../../systems/terraform/synth-process";
 import type { StackId, Terraform } from "../../../systems/terraform/terraform";
 import type { CutoverWorld } from "../world";
 
@@ -42,10 +43,10 @@ function reason(error: unknown): string {
 }
 
 /** As an operator or the lab deploys. Synthesizes once, so what is planned is what the checkout says. */
-export function changesByTerraform(terraform: Pick<Terraform, "synthesize" | "hasChanges">): PlanOptions["hasChanges"] {
+export function changesByTerraform(name: string, terraform: Pick<Terraform, "hasChanges">): PlanOptions["hasChanges"] {
   let synthesized: Promise<void> | undefined;
   return async (stack) => {
-    await (synthesized ??= terraform.synthesize());
+    await (synthesized ??= synthesizeInChild(name));
     return terraform.hasChanges(stack as StackId);
   };
 }
