@@ -7,9 +7,11 @@ import { callConvex, convexOn, ConvexWriter, insertRow, readFile } from "./conve
 import { growData } from "./data-size";
 import { labMissing, environment, eventually, gvfxData, gvfxLab } from "./lab-fixture";
 import { loseDataNodeAndRecover } from "./runbook-data-node";
-import { log, step } from "./sequence";
+import { check, log, step } from "./sequence";
 
 const RPO_SECONDS = 10;
+/** A speed target, so it needs an idle machine. */
+const RTO_SECONDS = 180;
 const DATA_NODE = environment.dataPlane.node;
 
 /** The kill falls at a random phase of the receiver's and the mirror's ticks. */
@@ -30,6 +32,8 @@ function expectLittleLost(writer: ConvexWriter, restoredRows: number): void {
 }
 
 describeUnless(labMissing(), "the data node is killed under writes", () => {
+  let recoverySeconds: number;
+
   step("the data is 1 GB", 30, () => growData(1e9));
 
   for (const kill of [1, 2, 3, 4])
@@ -54,7 +58,9 @@ describeUnless(labMissing(), "the data node is killed under writes", () => {
   step("kill 5: the runbook brings the API back on the other node, with the rows and their files", 20, async () => {
     await eventually(300, async () => void (await gvfxLab("status")));
     const writer = await startWriting();
-    const { convexUrl } = await loseDataNodeAndRecover({ afterKill: async () => void (await writer.stop()) });
+    const recovered = await loseDataNodeAndRecover({ afterKill: async () => void (await writer.stop()) });
+    const { convexUrl } = recovered;
+    recoverySeconds = recovered.recoverySeconds;
     expect(convexUrl).toBe(convexOn("server-2"));
     const args = { table: writer.table, filters: [], select: ["number"] };
     const { data } = await callConvex<{ data: { number: number }[] }>("query", "data:query", args, convexUrl);
@@ -63,4 +69,6 @@ describeUnless(labMissing(), "the data node is killed under writes", () => {
     for (const { file } of writer.acknowledged.slice(0, data.length))
       if (file) expect(await readFile(file.storageId, convexUrl)).toBe(file.content);
   });
+
+  check(`the RTO is below ${RTO_SECONDS} s`, 1, () => expect(recoverySeconds).toBeLessThan(RTO_SECONDS));
 });
