@@ -45,6 +45,7 @@ function cutoverPage(env: Environment): string {
     "",
     "After a failure, an interrupt or a kill, run it again to resume. You can [roll back](roll-back.md) from any step.",
     "It records each step in the ledger, a hash chain of Nomad variables, and refuses a second operator.",
+    "It stops if it cannot renew its lock for 30 s. After a kill, the same machine resumes at once, and another after about a minute.",
     "A finished cutover or rollback runs again from its first step if the worker or the traffic has since moved to the other side.",
     "",
     "Each step is a gate with the verdict pass, fail or inconclusive, and the run continues only on pass.",

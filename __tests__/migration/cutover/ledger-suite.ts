@@ -121,7 +121,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
   test("held on, it is kept beyond its time; lost, its holder is told", async () => {
     const held = await ledger().lock();
     if (!held.held) throw new Error("the lock is not free");
-    await wait(14_000);
+    await wait(34_000);
     expect(held.signal.aborted).toBe(false);
     expect((await ledger("other@desk", 2).lock()).held).toBe(false);
     const { id } = JSON.parse(readFileSync(join(folder, "operator@laptop", "lock.json"), "utf8")) as { id: string };

@@ -21,9 +21,12 @@ export class NomadDouble {
   private server: Double | undefined;
   /** Answers of this kind are lost: the write is done. */
   losesNext: ((request: Request) => boolean) | undefined;
+  /** While set, every request fails and changes nothing. */
+  leaderless = false;
 
   async start(): Promise<string> {
     this.server = await double((request) => {
+      if (this.leaderless) return { status: 500, body: "No cluster leader" };
       const lost = this.losesNext?.(request) === true;
       const answer = this.answer(request);
       if (!lost) return answer;

@@ -1,4 +1,7 @@
 /** The ledger against a double of Nomad's variables; nomad-ledger.programs.test.ts has the same against Nomad. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
@@ -33,6 +36,28 @@ const endpoint = () => ({ addresses: [address], namespace: "gvfx", token: "" });
 
 describe("with a double of Nomad", () => {
   ledgerTests(endpoint, pass);
+
+  test("the lock survives 20 s without a leader, and is given up after 35 s", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "gvfx-ledger-"));
+    const variables = new NomadVariables(endpoint());
+    const lock = await new NomadLedger({ variables, folder, by: "operator@laptop", pid: 1, alive: () => true }).lock();
+    if (!lock.held) throw new Error("the lock is not free");
+    const isLostAfterOutage = async (ms: number) => {
+      nomad.leaderless = true;
+      await pass(ms);
+      const lost = lock.signal.aborted;
+      nomad.leaderless = false;
+      await pass(10_000);
+      return [lost, lock.signal.aborted];
+    };
+    try {
+      expect(await isLostAfterOutage(20_000)).toEqual([false, false]);
+      expect(await isLostAfterOutage(35_000)).toEqual([true, true]);
+    } finally {
+      await lock.release();
+      rmSync(folder, { recursive: true });
+    }
+  });
 
   test("an answer that is lost after the write is no other operator", async () => {
     const ledger = new NomadLedger({

@@ -14,8 +14,8 @@ const ENTRIES = `${CUTOVER_VARIABLES}/entry`;
 const LOCK = `${CUTOVER_VARIABLES}/lock`;
 /** Six digits, so names sort as numbers do. */
 const nameOf = (number: number): string => `${ENTRIES}/${String(number).padStart(6, "0")}`;
-/** The least that Nomad takes (nomad/structs/variables.go, minVariableLockTTL). A dead process's lock is free after twice that and the delay. */
-const LOCK_TTL = Duration.seconds(10);
+/** Outlasts a leader election, or a short outage of the operator's network. A dead process's lock is free after twice that and the delay. */
+const LOCK_TTL = Duration.seconds(30);
 /** Without a delay Nomad uses 15 s. A short one is enough: no entry can be written twice. */
 const LOCK_DELAY = Duration.seconds(1);
 const RENEW_EVERY = Duration.seconds(3);
