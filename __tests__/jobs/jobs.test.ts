@@ -95,7 +95,7 @@ describe("the worker", () => {
   });
 });
 
-test.each(["postgres", "objectstore", "convex", "metrics"] as const)(
+test.each(["postgres", "objectstore", "convex", "backupStream", "metrics"] as const)(
   "%s keeps data, and has five minutes to become healthy even where the API has less",
   (stateful) => {
     const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });

@@ -21,6 +21,7 @@ import { PRIORITY, RESTART_FOR_EVER, updatePolicy } from "./policies";
 import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT } from "./postgres";
 import { programText } from "./program";
 import { secretAccess } from "./secret-syntax";
+import { statefulDeadline } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
 const STREAMS = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
@@ -47,7 +48,8 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       // Lost with its node, and restarted when that returns: both tasks resume from the volume.
       disconnect: { replace: true, reconcile: "best_score" },
       restart: RESTART_FOR_EVER,
-      update: updatePolicy(env),
+      // The first job on its node, so it may have to pull its images.
+      update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       shutdownDelay: Duration.seconds(0),
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
       tasks: [receiver(env, lock), mirror(env, lock)],
