@@ -52,15 +52,15 @@ export function buildCommands({
   const errors = [
     ...only
       .filter((name) => !(name in APP_IMAGES))
-      .map((name) => `"${name}" is no image of the app; there are ${Object.keys(APP_IMAGES).join(", ")}`),
+      .map((name) => `"${name}" is not an image of the app; choose from ${Object.keys(APP_IMAGES).join(", ")}`),
     ...(existsSync(join(source, "backend/package.json")) && existsSync(join(source, "bun.lock"))
       ? []
       : [
-          `${source} is no checkout of the app: it has no bun.lock or no backend/package.json; clone tv-goldviewfx and name its folder`,
+          `${source} is not a checkout of the app: it has no bun.lock or no backend/package.json; clone tv-goldviewfx and name its folder`,
         ]),
     ...(/^[\w][\w.-]{0,127}$/.test(tag ?? "") && tag !== "latest"
       ? []
-      : [`"${tag}" is no tag for an image that is deployed; use one that says what is in it, such as the commit`]),
+      : [`"${tag}" is not a valid tag for a deployed image; use one that identifies its content, such as the commit`]),
     ...Object.keys(buildArgs)
       .filter((key) => key.startsWith("NEXT_PUBLIC_"))
       .map(

@@ -22,7 +22,7 @@ export const LAB_IMAGES = Object.keys(sources);
 /** Puts together the build context of an image in .gvfx/lab/build/<name>, and returns its folder. */
 export async function buildContext(name) {
   const source = sources[name];
-  if (!source) throw new Error(`"${name}" is no image of the lab; there are ${LAB_IMAGES.join(", ")}`);
+  if (!source) throw new Error(`"${name}" is not an image of the lab; choose from ${LAB_IMAGES.join(", ")}`);
   const context = join(root, ".gvfx/lab/build", name);
   rmSync(context, { recursive: true, force: true });
   mkdirSync(context, { recursive: true });

@@ -80,7 +80,7 @@ await_spare() {
     problem=$(shortage)
     [ -n "$problem" ] || return 0
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "not restarted, because for $peer_wait s: $problem. Without this server too the cluster could have no quorum and would stop. The old configuration keeps running here, and no further node was touched. On a server that is not healthy: systemctl status nomad; journalctl -u nomad -n 50; and when it is stopped: systemctl start nomad. One that was set up anew is given its files by: terraform -chdir=cdktf.out/stacks/foundation apply -replace=<its start step, see: terraform state list | grep start>. Then deploy foundation again"
+      fail "not restarted, because for $peer_wait s: $problem. Without this server too the cluster could have no quorum and would stop. The old configuration keeps running here, and no further node was touched. On a server that is not healthy: systemctl status nomad; journalctl -u nomad -n 50; and when it is stopped: systemctl start nomad. To deliver the bundle to a reinstalled server: terraform -chdir=cdktf.out/stacks/foundation apply -replace=<its start step, see: terraform state list | grep start>. Then deploy foundation again"
     notice "waits: $problem"
     sleep "$poll"
   done
@@ -110,7 +110,7 @@ await_whole() { # SECONDS for which all must be well without a break
     else
       since=
       [ "$now" -lt "$deadline" ] ||
-        fail "for $settle_wait s: $problem. No further node was touched. On this node: journalctl -u nomad -n 50; nomad server members (with NOMAD_ADDR=https://$address:$http_port NOMAD_CACERT=$ca_file and an operator's token). A server that is gone for good is removed with: nomad operator raft remove-peer -peer-id=<id>. Then deploy foundation again"
+        fail "for $settle_wait s: $problem. No further node was touched. On this node: journalctl -u nomad -n 50; nomad server members (with NOMAD_ADDR=https://$address:$http_port NOMAD_CACERT=$ca_file and an operator's token). Remove a permanently lost server with: nomad operator raft remove-peer -peer-id=<id>. Then deploy foundation again"
       notice "waits: $problem"
     fi
     sleep "$poll"
@@ -125,7 +125,7 @@ await_registered() {
   until sed -n 's/.*"token": "\([^"]*\)".*/header = "X-Consul-Token: \1"/p' "$nomad_secrets" |
     curl --silent --fail --max-time 4 --noproxy '*' --output /dev/null --config - "http://127.0.0.1:$consul_http_port/v1/agent/health/service/name/$nomad_service" 2>/dev/null; do
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "for $consul_wait s Consul has not counted this Nomad server as healthy, so Vault and Consul could not fetch the keys of workload identities. No further node was touched. On this node: journalctl -u consul -n 50; journalctl -u nomad -n 50. Usual cause: the Consul token of the node's Nomad agent is gone. Then deploy foundation again"
+      fail "for $consul_wait s Consul has not counted this Nomad server as healthy, so Vault and Consul could not fetch the keys of workload identities. No further node was touched. On this node: journalctl -u consul -n 50; journalctl -u nomad -n 50. Usual cause: the Consul token of the node's Nomad agent was deleted. Then deploy foundation again"
     notice "waits for Consul to find Nomad healthy"
     sleep "$poll"
   done

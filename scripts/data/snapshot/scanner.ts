@@ -266,9 +266,9 @@ export class DocumentScanner {
     if (length === 0 || (length > 1 && bytes[digits] === ZERO)) return bad("a number is not written as JSON writes it");
     if (bytes[at] !== DOT && bytes[at] !== LOWER_E && bytes[at] !== UPPER_E) {
       if (length >= 19 && !fitsInt64(bytes, start, at))
-        return bad("a whole number without a dot is no int64: a float that a JSON tool rewrote");
+        return bad("a whole number without a decimal point is not a valid int64: a float that a JSON tool rewrote");
       if (length === 1 && bytes[digits] === ZERO && digits > start)
-        return bad("-0 without a dot is no int64: a float that a JSON tool rewrote");
+        return bad("-0 without a decimal point is not a valid int64: a float that a JSON tool rewrote");
       this.at = at;
       this.numbers.int64(path, bytes, lineStart, start);
       return "int64";

@@ -83,7 +83,7 @@ export async function runOutage(
       const afterSeconds = (now() - began) / 1_000;
       restarted.set(name, afterSeconds);
       write(
-        `${outage}: ${name} is gone or was restarted after ${afterSeconds.toFixed(0)} s (container ${id.slice(0, 12)})`,
+        `${outage}: ${name} stopped or was restarted after ${afterSeconds.toFixed(0)} s (container ${id.slice(0, 12)})`,
       );
     }
   };
