@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
-import { duplicateRuns, gaps, overlaps } from "../../lab/doubles/backend/count";
+import { duplicateRuns, gaps, overlaps, type Gap } from "../../lab/doubles/backend/count";
 import type { CutoverStatus } from "../../scripts/migration/cutover/text";
 import { moves, movesFolder } from "../../scripts/migration/data-move/journal";
 import { textResult } from "../../scripts/lab/load/tally";
@@ -25,7 +25,7 @@ import { startUsers } from "./under-load";
 
 const { traffic, sections, workerOwner } = kvPaths(namespace);
 const MOVES = movesFolder(environment.name);
-/** What the procedure promises. */
+/** Speed targets, so they need an idle machine. */
 const REHEARSAL_GOAL_S = 600;
 const INGESTION_GAP_GOAL_MS = 5_000;
 /** Of either way, with the lab's watch, and what a resumed step looks at again. */
@@ -126,6 +126,7 @@ async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
 
 describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back", () => {
   let before: { readonly traffic: string; readonly sections: string };
+  let rehearsal: { readonly seconds: number; readonly longGaps: readonly Gap[] } | undefined;
 
   beforeAll(async () => {
     before = { traffic: await key(traffic), sections: await key(sections) };
@@ -176,23 +177,27 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
         users = await under.end();
       }
       const runs = await runsSince(since);
-      const gapsSeen = gaps(runs, INGESTION_GAP_GOAL_MS);
+      rehearsal = { seconds, longGaps: gaps(runs, INGESTION_GAP_GOAL_MS) };
       says(
         `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...gaps(runs, 0).map(({ ms }) => ms))} ms`,
       );
       expect(new Set(runs.map(({ instance }) => instance)).size).toBeGreaterThanOrEqual(4);
-      expect({ overlaps: overlaps(runs), duplicateRuns: duplicateRuns(runs), gaps: gapsSeen }).toEqual({
+      expect({ overlaps: overlaps(runs), duplicateRuns: duplicateRuns(runs) }).toEqual({
         overlaps: [],
         duplicateRuns: [],
-        gaps: [],
       });
       expect(users).toEqual(NOTHING_LOST);
-      expect(seconds).toBeLessThan(REHEARSAL_GOAL_S);
       expect((await status()).state).toBe("done");
       expect([await key(traffic), await key(sections), await key(workerOwner)]).toEqual(["nomad", "open", "nomad"]);
     },
     3 * A_WAY_MS,
   );
+
+  test(`the rehearsal has no ingestion gap above ${INGESTION_GAP_GOAL_MS} ms`, () =>
+    expect(rehearsal?.longGaps).toEqual([]));
+
+  test(`the rehearsal takes less than ${REHEARSAL_GOAL_S} s`, () =>
+    expect(rehearsal?.seconds).toBeLessThan(REHEARSAL_GOAL_S));
 
   test(
     "the way back, killed in each of its steps, comes to the same end by the same command",
