@@ -133,6 +133,10 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
       cpSync(file, join(checkout, file), { recursive: true });
     symlinkSync(resolve("node_modules"), join(checkout, "node_modules"));
     sshAgent = spawn("ssh-agent", ["-D", "-a", agent], { stdio: "ignore" });
+    // ssh-add exits 2 until the agent listens, then 1 while it has no key.
+    await eventually(10, async () => {
+      await run("ssh-add", ["-l"], { env: { SSH_AUTH_SOCK: agent }, accept: [1] });
+    });
     await run("ssh-add", ["-"], { env: { SSH_AUTH_SOCK: agent }, input: labAccess(environment).sshPrivateKey });
     // What an operator's own pipeline has pushed and pinned.
     const lockFile = join(checkout, "environments", "production.images.json");
