@@ -29,7 +29,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
     "%s",
     async (_title, cell) => {
       const result = await runCell(cell, opened.scene);
-      say(`${cell.fault.id}: all well ${result.wellAfterSeconds} s after its end`);
+      say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
       expect(wasSilent(result)).toBe(false);
       expect(result.wellAfterSeconds).toBeLessThanOrEqual(120);

@@ -362,6 +362,24 @@ describe("when its surroundings fail", () => {
     },
   );
 
+  test("pages before its first heartbeat when it starts during an outage", async () => {
+    scene = stage("nomad", "nomad");
+    [scene.convexStatus, scene.pageAfterMs] = [503, 2_000];
+    await scene.start(process.execPath, "advise");
+    const heartbeat = await scene.until("a heartbeat", () => scene.alertRequests.find(({ path }) => path === "/alive"));
+    const earlier = scene.alertRequests.slice(0, scene.alertRequests.indexOf(heartbeat));
+    expect(earlier.map(({ body }) => JSON.parse(body).causes)).toContain("service:convex");
+  });
+
+  test("a test alert sends its heartbeat without waiting for the startup check", async () => {
+    scene = stage("nomad", "nomad");
+    scene.convexStatus = 503;
+    await scene.start(process.execPath, "advise");
+    await scene.until("the startup check", () => scene.output.includes("withheld: the guardian has just started"));
+    expect(JSON.parse(await scene.get("/alerts/test", "POST"))).toMatchObject({ heartbeatError: null });
+    expect(scene.alertRequests.map(({ path }) => path)).toContain("/alive");
+  });
+
   test("withholds the heartbeat while alerts cannot be delivered", async () => {
     scene = stage("nomad", "nomad");
     await scene.start(process.execPath, "advise");

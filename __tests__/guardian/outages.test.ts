@@ -174,6 +174,36 @@ test.each([
   expect(severities()).toEqual(expected);
 });
 
+// With the exchange down, the lease is held and the data is still fresh, as after a short power cut.
+test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id }) => id)])(
+  "a guardian that starts with %s down catches up only when it pages",
+  async (fault) => {
+    down.add(fault);
+    startGuardian();
+    await advance(40, () => expect(outages.caughtUp).toBe(alerts.length > 0));
+    expect([outages.caughtUp, severities()]).toEqual([true, ["critical"]]);
+  },
+);
+
+test("a guardian catches up on its second healthy check, and stays so through a worker's restart", async () => {
+  expect(outages.caughtUp).toBe(false);
+  await advance(4);
+  down.add("worker");
+  await advance(16, () => expect(outages.caughtUp).toBe(true));
+});
+
+test.each([
+  ["in a planned downtime", () => renew(downtime(600))()],
+  ["while legacy owns the worker", () => kv.set(KEYS.workerOwner, "legacy")],
+  ["in an outage that was already reported", () => advance(28)],
+])("a guardian that starts %s does not wait for data", async (_when, arrange) => {
+  down.add("worker");
+  await arrange();
+  startGuardian();
+  await advance(4);
+  expect(outages.caughtUp).toBe(true);
+});
+
 test("a legacy worker without the lease is judged by its data", async () => {
   kv.set(KEYS.workerOwner, "legacy");
   down.add("lease");

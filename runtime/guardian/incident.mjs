@@ -14,6 +14,8 @@ export class Incident {
     this.recent = new Map();
     /** @type {OpenIncident | undefined} */
     this.open = undefined;
+    /** A finding has not lasted long enough to page yet. */
+    this.pending = false;
   }
 
   /** Continues the incident of a previous guardian. @param {OpenIncident | undefined} stored @returns {void} */
@@ -41,6 +43,7 @@ export class Incident {
       confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;
     if (active.some((finding) => isDue(finding) && !this.open?.paged.includes(finding.id))) this.page(active);
     else if (this.open && complete) this.reportRecovery(this.open, findings);
+    this.pending = active.some(({ id }) => !this.open?.paged.includes(id));
   }
 
   /** @param {readonly Finding[]} findings @returns {void} */

@@ -33,6 +33,7 @@ import { provesFreshness } from "./runs.mjs";
  * @property {string} [workerState] what Nomad says about the worker's job
  * @property {boolean} [fresh] by the app's own thresholds
  * @property {number} dataChangedAt
+ * @property {boolean} [dataAdvanced] market data has changed since the first read
  * @property {string} [killSwitch] its reason, while it is on
  */
 
@@ -161,7 +162,10 @@ export class Observer {
       .filter(({ source_type }) => source_type.startsWith("bingx_"))
       .map((row) => row.last_seen_at)
       .join();
-    if (timestamps !== this.dataTimestamps) this.latest.dataChangedAt = this.now();
+    if (timestamps !== this.dataTimestamps) {
+      this.latest.dataChangedAt = this.now();
+      this.latest.dataAdvanced = this.dataTimestamps !== "";
+    }
     this.dataTimestamps = timestamps;
     this.latest.fresh = provesFreshness(rows, this.now());
   }

@@ -36,6 +36,8 @@ export class Outages {
     this.dataExpectedSince = now();
     this.legacyUnleasedSince = now();
     this.stoppedAt = -Infinity;
+    /** Since it started, this guardian has seen a healthy platform, or one whose faults were all reported. */
+    this.caughtUp = false;
     /** The state as Nomad has it; undefined until it was read. @type {string | undefined} */
     this.stored = undefined;
     this.syncing = false;
@@ -75,10 +77,21 @@ export class Outages {
       { ...state, complete: state.complete && !state.downtime && !seen.errors["kill-switch"] },
     );
     if (state.downtime || this.outage.open?.stopped) this.stoppedAt = now;
+    this.caughtUp ||=
+      state.complete && !this.outage.pending && !this.halt.pending && (state.downtime || !this.awaitsData(seen));
 
     const trading = judgeTrading(seen, this.findings);
     if (trading.verdict !== this.trading?.verdict) this.ledger.append("trading", trading);
     this.trading = trading;
+  }
+
+  /**
+   * A dead worker's lease and fresh data outlast a short power cut, so only new data shows that a worker runs.
+   * @param {import("./observer.mjs").Observation} seen @returns {boolean}
+   */
+  awaitsData({ owner, dataAdvanced }) {
+    const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;
+    return streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksData(finding));
   }
 
   /** @param {import("./observer.mjs").Observation} seen @returns {void} */

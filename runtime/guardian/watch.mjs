@@ -131,9 +131,14 @@ export class Watch {
     return Promise.all([this.ledger.backlog.flush(), this.alerts.backlog.flush(), this.signalHeartbeat()]);
   }
 
-  /** @returns {Promise<void>} */
-  signalHeartbeat() {
-    return this.deadMan.signal(this.alerts.failure ? "alerts cannot be delivered" : this.outages.blindSpot());
+  /**
+   * A new guardian cannot tell how long an outage has lasted. A heartbeat before its page would silence the only other alarm.
+   * @param { { isTest?: boolean }} [options] @returns {Promise<void>}
+   */
+  signalHeartbeat({ isTest = false } = {}) {
+    const ready = this.deadMan.sent > 0 || (this.outages.caughtUp && this.alerts.backlog.waiting.length === 0);
+    const starting = ready || isTest ? undefined : "the guardian has just started, and has not confirmed the platform's health yet";
+    return this.deadMan.signal(this.alerts.failure ? "alerts cannot be delivered" : (this.outages.blindSpot() ?? starting));
   }
 
   /** Runs on a timer of its own: a round takes half a minute while the API hangs. @returns {Promise<void>} */
@@ -142,6 +147,8 @@ export class Watch {
     await Promise.race([checks, new Promise((resolve) => setTimeout(resolve, this.settings.outages.checkIntervalMs / 4))]);
     this.outages.evaluate();
     await Promise.all([this.alerts.backlog.flush(), this.ledger.backlog.flush()]);
+    // After a redeploy, waiting for the next round could trip the dead man's switch.
+    if (this.deadMan.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
   }
 
   /** @returns {Promise<{ alertError: string | null, heartbeatError: string | null, hasHeartbeat: boolean }>} */
@@ -149,7 +156,7 @@ export class Watch {
     this.alert("test", "critical", "This is a test alert. An outage reaches you the same way.", {});
     const alertError = (await this.alerts.flushNow()) ?? null;
     this.deadMan.due = -Infinity;
-    await this.signalHeartbeat();
+    await this.signalHeartbeat({ isTest: true });
     return { alertError, heartbeatError: this.deadMan.failure ?? null, hasHeartbeat: this.settings.alerts.deadManUrl !== undefined };
   }
 
