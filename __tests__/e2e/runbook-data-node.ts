@@ -26,7 +26,7 @@ export interface DataNodeLoss {
 export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): Promise<{
   environment: string;
   convexUrl: string;
-  /** From the operator's first command until the API serves the restored data. */
+  /** From the runbook's first action until the API serves the restored data. */
   recoverySeconds: number;
 }> {
   // As after a cutover: the gateway must lead to the platform's API, not to legacy's.
@@ -42,6 +42,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   await awaitStream();
   await gvfxLab("break", "kill", "server-1");
   await afterKill?.(new Date());
+  await awaitNodeMarkedLost();
 
   let operator = await restoreOperator(LAB);
   const scratch = mkdtempSync(join(tmpdir(), "gvfx-runbook-"));
@@ -115,6 +116,13 @@ export async function restoreOperator(selector: string): Promise<Operator> {
 export async function claimKinds(): Promise<string[]> {
   const { status, text } = await askConsul(`/v1/kv/${kvPaths(namespace).claims}?raw`);
   return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
+}
+
+/** The page's Check. Nomad needs longest to notice the loss of its own leader. */
+async function awaitNodeMarkedLost(): Promise<void> {
+  const operator = await restoreOperator(MOVED);
+  const check = commandsIn(operator.section(DATA_NODE_PAGE, "Check"));
+  await eventually(90, async () => expect(await operator.runAll(check)).toMatch(/server-1 .* (down|disconnected)/));
 }
 
 /** @returns when the API first answered with restored data */
