@@ -46,7 +46,8 @@ export async function streamBetween(
     await writeFile(knownHosts, `${from.name} ${from.hostKey}\n${to.name} ${to.hostKey}\n`, { mode: 0o600 });
     const options = variables ? { env: { ...variables } } : {};
     const sender = spawn(program, sshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
-    const receiver = spawn(program, sshArguments(to, knownHosts, asRoot(command)), {
+    // tar exits at the archive's end marker. Reading on to EOF lets the sender finish, and report its own status.
+    const receiver = spawn(program, sshArguments(to, knownHosts, asRoot(`( ${command} ) && cat >/dev/null`)), {
       stdio: ["pipe", "ignore", "pipe"],
       ...options,
     });

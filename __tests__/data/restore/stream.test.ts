@@ -1,8 +1,9 @@
 /** The stream between two nodes, with a double of ssh: both nodes are this machine. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
+import { unpackCommand } from "../../../scripts/data/restore/fetch";
 import { streamBetween } from "../../../scripts/systems/ssh-stream";
 
 const node = (name: string) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" });
@@ -33,6 +34,22 @@ test("a sender that fails after all its bytes is a failure: what it sent is not 
   await expect(stream("printf data; echo 'repository is damaged' >&2; exit 3", "cat >/dev/null")).rejects.toThrow(
     "repository is damaged",
   );
+});
+
+describe("tar exits at the archive's end marker, while the sender is still running", () => {
+  function transfer(afterwards: string) {
+    writeFileSync(join(folder, "row"), "restored");
+    return stream(`tar -c -f - -C '${folder}' row; sleep 0.5; ${afterwards}`, unpackCommand(join(folder, "into")));
+  }
+
+  test("the transfer succeeds once the sender does", async () => {
+    await transfer("exit 0");
+    expect(readFileSync(join(folder, "into", "row"), "utf8")).toBe("restored");
+  });
+
+  test("the sender's last check still fails it", async () => {
+    await expect(transfer("echo 'the stream was replaced' >&2; exit 1")).rejects.toThrow("the stream was replaced");
+  });
 });
 
 test("a receiver that fails ends the sender too", async () => {
