@@ -39,7 +39,7 @@ export interface SnapshotPart {
 
 /** Writes it to standard output, as a tar archive. */
 export function dumpScript(repository: Repository, { id, path = "/" }: SnapshotPart): string {
-  return script(`${restic(repository)}\nrestic $lock dump --archive tar ${id} ${path}`, secretsOf(repository));
+  return script(`${restic(repository)}\nread_repository dump --archive tar ${id} ${path}`, secretsOf(repository));
 }
 
 /** Unpacks the archive on standard input. Other users see this command line: it holds no secret. */
@@ -53,7 +53,7 @@ export function restoreScript(repository: Repository, { id, path }: SnapshotPart
     `container=gvfx-restore-restic-$$
 mkdir -p ${quoted(into)}
 ${restic(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
-restic $lock restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null 2>"$secrets/log" &
+read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
 running=$!
 ticks=0
 while kill -0 "$running" 2>/dev/null; do
@@ -61,7 +61,7 @@ while kill -0 "$running" 2>/dev/null; do
   ticks=$((ticks + 1))
   [ $((ticks % 20)) != 0 ] || echo "bytes $(du -sb ${quoted(into)} 2>/dev/null | cut -f 1)"
 done
-wait "$running" || fail "restic did not restore everything: $(tail -n 2 "$secrets/log" | tr '\\n' ' ')"
+wait "$running"
 container=`,
     secretsOf(repository),
     '[ -z "${container:-}" ] || docker rm --force "$container"',

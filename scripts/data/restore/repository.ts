@@ -49,25 +49,38 @@ export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the 
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;`;
 
 /**
- * Defines restic(), and $lock: empty, or what makes it read without a lock, where none can be had (a disk that is
- * read-only by now, a prune that was killed). What is read then may be pruned meanwhile, which restic notices.
+ * Defines read_repository(), which runs a restic command that only reads, and fails the script if restic fails.
+ * A backup may take the lock at any moment, so the command itself waits for it. Where no lock can be taken (a read-only
+ * disk, a prune that was killed), it reads without one. What is read then may be pruned meanwhile, which restic notices.
+ * Without --quiet, restic reports a held lock on standard output, which may carry an archive. The lab's restic has no --retry-lock.
  * @param mount further arguments of docker run
  */
 export function restic(repository: Repository, mount = ""): string {
+  const { place } = repository;
   const image = quoted(repository.image);
+  // On a read-only disk, restic would retry its lock for 15 minutes.
+  const writable =
+    place.kind === "local" ? `[ -w ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
   return `restic() {
-  ${resticContainer(repository, "restic", mount)} --no-cache "$@"
+  ${resticContainer(repository, "restic", mount)} --no-cache --quiet "$@" 2>"$secrets/log"
+}
+read_repository() {
+  if ${writable}; then lock=; else lock=--no-lock; fi
+  waited=0
+  until restic $lock "$@"; do
+    case $lock:$(cat "$secrets/log") in
+      :*"already locked"*) if [ "$waited" -lt ${LOCK_SECONDS} ]; then sleep 5; else lock=--no-lock; fi ;;
+      :*"unable to create lock"*) lock=--no-lock ;;
+      *) fail "restic did not restore everything: $(tail -n 2 "$secrets/log" | tr '\\n' ' ')" ;;
+    esac
+    waited=$((waited + 5))
+  done
 }
 docker image inspect ${image} >/dev/null 2>&1 || docker pull --quiet ${image} >/dev/null
-lock=
-waited=0
-until problem=$(restic cat config 2>&1 >/dev/null); do
+if ! restic --no-lock cat config >/dev/null; then
+  problem=$(cat "$secrets/log")
   case $problem in
-    *"already locked"*) [ "$waited" -lt ${LOCK_SECONDS} ] || { lock=--no-lock; break; } ;;
-    *"read-only file system"* | *"ermission denied"*) lock=--no-lock; break ;;
 ${UNREADABLE}
   esac
-  sleep 5
-  waited=$((waited + 5))
-done`;
+fi`;
 }
