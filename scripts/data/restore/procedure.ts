@@ -79,7 +79,7 @@ export async function runRestore(
       recordStart: () => void (began = performance.now()),
       recordResult: record,
       recordFailure: (step, error) =>
-        record(step, error instanceof VerificationFailed ? error.message : `broke off: ${error.message}`),
+        record(step, error instanceof VerificationFailed ? error.message : `failed: ${error.message}`),
     },
     onFailure: (step, error) => recover(step as RestoreStep["kind"], error),
     // Even a successful restore is half done until the app is started again.
@@ -89,7 +89,7 @@ export async function runRestore(
     },
   };
   const reporter = createBarReporter(progress, (error) =>
-    error instanceof VerificationFailed ? error.message : "broke off",
+    error instanceof VerificationFailed ? error.message : "aborted",
   );
   await runProcedure(procedure, { signal, reporter }).catch((error: unknown) => {
     if (!failure) throw error;
@@ -103,8 +103,8 @@ export async function runRestore(
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
     // The report also lists the step that an interrupt kept from starting.
     if (!reached(step)) {
-      records.push({ step, seconds: 0, note: `broke off: ${error.message}` });
-      progress.step(TITLES[step]).failed("broke off");
+      records.push({ step, seconds: 0, note: `failed: ${error.message}` });
+      progress.step(TITLES[step]).failed("aborted");
     }
     await operations.cleanUp();
     const notProven = error instanceof VerificationFailed;

@@ -86,7 +86,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
   } = report;
   const lastCommit = report.replay?.lastCommit;
   const documents = convex.reduce((sum, { rows }) => sum + rows, 0);
-  const verdict = { proven: "PROVEN", "not proven": "NOT PROVEN", "broke off": "BROKE OFF" }[report.verdict];
+  const verdict = { proven: "PROVEN", "not proven": "NOT PROVEN", "broke off": "FAILED" }[report.verdict];
   return [
     `${verdict}: backup ${report.snapshot.slice(0, 8)} of "${report.environment}", from ${report.from} to ${report.target} (${report.mode})`,
     ...(recoveryPoint
