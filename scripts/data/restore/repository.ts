@@ -58,7 +58,7 @@ export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the 
 export function restic(repository: Repository, mount = ""): string {
   const { place } = repository;
   const image = quoted(repository.image);
-  // On a read-only disk, restic would retry its lock for 15 minutes.
+  // On a read-only disk, restic keeps retrying its lock instead of failing.
   const writable =
     place.kind === "local" ? `[ -w ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
   return `restic() {
