@@ -66,6 +66,13 @@ test("a rehearsal of a backup that is older than its interval explains is late",
   expect(formatReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
 });
 
+test("a restore that ends with an error prints FAILED, and keeps the JSON verdict of earlier releases", async () => {
+  const execution = await run(new OperationsDouble({}, "fetch"), "beside");
+  const report = restoreReport(env, plan("beside"), execution, new Date(), new Date());
+  expect(report.verdict).toBe("broke off");
+  expect(formatReport(report, [])).toMatch(/^FAILED: backup 01234567/);
+});
+
 // Planted defects: each proof must stop the restore before anything that runs is touched.
 const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[] = [
   [
