@@ -4,10 +4,12 @@ import type { Browser } from "playwright-core";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { kvPaths } from "../../contracts/kv";
 import { SECTIONS } from "../../contracts/markets";
+import { Duration } from "../../contracts/units";
 import { sectionsOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptance } from "../../scripts/health/acceptance/result";
 import { sectionChecks } from "../../scripts/health/acceptance/sections";
 import { appSourceOf, builtImages } from "../../scripts/lab/app-source";
+import { FRONTEND_PROXY } from "../../scripts/systems/app/request";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
@@ -20,6 +22,11 @@ const RL_SERVICE = "http://127.0.0.1:19101";
 const SWITCH = `/v1/kv/${kvPaths(namespace).sections}`;
 const headers = { [SIDE_HEADER]: "nomad" };
 const { markets } = environment;
+/**
+ * A chart preloads just over 5,000 one-minute candles. With fewer, it raises its request's limit until the API answers
+ * 400, and shows an error.
+ */
+const CHART_HISTORY = Duration.minutes(5_100);
 
 const source = appSourceOf(process.env);
 const missing = (image: string) =>
@@ -72,6 +79,17 @@ describeUnless(missing("frontend"), "the real frontend", () => {
       expect(await panel.locator("select").first().locator("option").allTextContents()).toEqual(markets[section]);
     await page.close();
   });
+
+  test("the worker backfills the history that a chart preloads", async () => {
+    const end = new Date(Date.now() - CHART_HISTORY.milliseconds).toISOString();
+    await eventually(840, async () => {
+      for (const pair of markets.crypto) {
+        const query = new URLSearchParams({ pair, interval: "1m", end, limit: "1" });
+        const answer = await request(`${FRONTEND}${FRONTEND_PROXY}/bingx/market-data/candles?${query}`, { headers });
+        expect({ pair, ...JSON.parse(answer.text) }).toEqual({ pair, data: [expect.anything()] });
+      }
+    });
+  }, 900_000);
 
   test("each crypto pair draws a chart from the platform's candles", async () => {
     const page = await open("crypto");
