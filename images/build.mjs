@@ -24,7 +24,7 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
   --platform <os/arch>        of the nodes, for example linux/amd64; default the engine's own
   --prefix <text>             before the name of an image; default tv-goldviewfx-
   --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), TORCH=cpu, FONTS=system, UV_SYNC_ARGS, UV_VERSION; repeatable
-  --ca-file <file>            authorities to trust while packages are downloaded, where a proxy signs TLS anew
+  --ca-file <file>            CA certificates for package downloads behind a TLS-intercepting proxy
   --dry-run                   print the commands, one JSON list a line, and run none`;
 
 /** Build arguments that carry no secret into an image; every other NEXT_PUBLIC_* is refused. */

@@ -1,4 +1,5 @@
 /** The manual and the CLI's output use the field's own terms. */
+import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -11,9 +12,20 @@ const below = (folder: string, extension: string) =>
 const files = [
   "README.md",
   "CONTRIBUTING.md",
+  ...below("images", ".md"),
+  ...below("lab", ".md"),
   ...below("docs", ".md"),
   ...below("__tests__/command/transcripts", ".txt"),
 ];
+// The image builder is documented, but is no gvfx command, so no transcript holds its help.
+const builderHelp = spawnSync(process.execPath, [join(root, "images/build.mjs"), "--help"], {
+  encoding: "utf8",
+}).stderr;
+const texts = [...files.map((file) => [file, read(file)] as const), ["images/build.mjs --help", builderHelp] as const];
+
+test("the image builder's help is among the texts", () => {
+  expect(builderHelp).toMatch(/^usage: /);
+});
 
 test.each([
   ["CA", /\b(the|an|its|Nomad's) authority\b|\bauthorities\b/i],
@@ -27,10 +39,8 @@ test.each([
   ["egress", /\bway out\b/i],
   ["prompts without echo", /\basks unseen\b/i],
 ])("the term is %s", (_term, substitute) => {
-  const uses = files.flatMap((file) =>
-    read(file)
-      .split("\n")
-      .flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
+  const uses = texts.flatMap(([file, text]) =>
+    text.split("\n").flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
   );
   expect(uses).toEqual([]);
 });
