@@ -25,6 +25,12 @@ function missing(): string | undefined {
   return succeeds("docker", "image", "inspect", IMAGE) ? undefined : `no image ${IMAGE} here`;
 }
 
+/** restic 0.14 creates a missing bucket; production's 0.18 only reports it. */
+function olderRestic(): string | undefined {
+  const { stdout } = spawnSync("restic", ["version"], { encoding: "utf8" });
+  return /^restic 0\.(\d|1[0-7])\./.test(stdout) ? "restic is older than 0.18" : undefined;
+}
+
 const freePort = () =>
   new Promise<number>((resolve) => {
     const server = createServer().listen(0, "127.0.0.1", () => {
@@ -37,10 +43,18 @@ describeUnless(missing(), "the second copy in S3", () => {
   let folder: RunFolder;
   let task: ResticTask;
   let repository: string;
+  let address: string;
+
+  const client = new AwsClient({ accessKeyId: KEY_ID, secretAccessKey: SECRET, service: "s3", region: "us-east-1" });
+  const createBucket = (name: string) =>
+    client.fetch(`${address}/${name}`, { method: "PUT" }).then(
+      ({ ok }) => ok,
+      () => false,
+    );
 
   beforeAll(async () => {
     const port = await freePort();
-    const address = `http://127.0.0.1:${port}`;
+    address = `http://127.0.0.1:${port}`;
     const { status, stderr } = docker(
       "run",
       "--detach",
@@ -58,13 +72,7 @@ describeUnless(missing(), "the second copy in S3", () => {
       "/data",
     );
     expect([status, stderr]).toEqual([0, expect.any(String)]);
-    const client = new AwsClient({ accessKeyId: KEY_ID, secretAccessKey: SECRET, service: "s3", region: "us-east-1" });
-    const made = () =>
-      client.fetch(`${address}/${BUCKET}`, { method: "PUT" }).then(
-        ({ ok }) => ok,
-        () => false,
-      );
-    for (const end = Date.now() + 30_000; !(await made()); await sleep(200))
+    for (const end = Date.now() + 30_000; !(await createBucket(BUCKET)); await sleep(200))
       if (Date.now() > end) throw new Error(`MinIO took no bucket within 30 s: ${docker("logs", CONTAINER).stderr}`);
     repository = `s3:${address}/${BUCKET}/production`;
 
@@ -127,4 +135,22 @@ describeUnless(missing(), "the second copy in S3", () => {
     ]);
     expect(JSON.parse(fromS3("snapshots", "--json").stdout)).toHaveLength(2);
   }, 120_000);
+
+  describeUnless(olderRestic(), "a missing bucket", () => {
+    test("is reported, and the first run after it is created catches up", async () => {
+      const late = { S3_REPOSITORY: `s3:${address}/created-late` };
+      task.nextRun();
+      expect([store("four", late).status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
+        0,
+        undefined,
+        expect.stringMatching(/no off-site copy in S3: .*bucket does not exist/),
+      ]);
+      const missed = folder.step("local")!.split(" ")[1];
+
+      expect(await createBucket("created-late")).toBe(true);
+      task.nextRun();
+      expect([store("five", late).status, folder.step("copy-failed")]).toEqual([0, undefined]);
+      expect(folder.step("s3")).toContain(` ${missed} base `);
+    }, 180_000);
+  });
 });
