@@ -6,6 +6,8 @@ export interface Write {
   readonly path: string;
   /** What it waits for, when that can outlast an ordinary call. Left out: a few reads and writes of the store. */
   readonly long?: string;
+  /** Its handler can send an order without `reduceOnly`, so a trading halt blocks it. */
+  readonly opensPosition?: true;
 }
 
 const ingest = "ingestion";
@@ -17,7 +19,7 @@ export const API_WRITES: readonly Write[] = [
   { method: "POST", path: "/sync/tradingview", long: ingest },
   { method: "POST", path: "/enrichment/run", long: "enrichment of each idea in turn" },
   { method: "PUT", path: "/agent/config" },
-  { method: "POST", path: "/agent/enable", long: `a full trading pass and ${orders}` },
+  { method: "POST", path: "/agent/enable", long: `a full trading pass and ${orders}`, opensPosition: true },
   { method: "POST", path: "/agent/disable" },
   { method: "POST", path: "/agents/:agentId/start" },
   { method: "POST", path: "/agents/:agentId/pause" },
@@ -28,6 +30,7 @@ export const API_WRITES: readonly Write[] = [
     method: "POST",
     path: "/agents/:agentId/runs/:runId/decisions",
     long: `features, inference and ${orders}`,
+    opensPosition: true,
   },
   // It records metrics that the caller brings, and promotes or rolls back: no learning happens in it.
   { method: "POST", path: "/agents/:agentId/learning-updates" },

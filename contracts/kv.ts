@@ -1,4 +1,4 @@
-/** Keys in Consul KV that decide who trades and where users land; siblings below one folder a namespace. */
+/** Keys in Consul KV that decide who runs the worker, where users land and whether trading is halted. One folder per namespace. */
 import { CUTOVER_KEYS } from "./services";
 
 export interface KvPaths {
@@ -6,6 +6,8 @@ export interface KvPaths {
   readonly workerLease: string;
   readonly traffic: string;
   readonly sections: string;
+  /** The last trading halt (runtime/guardian/halt-record.mjs). Terraform does not manage it, so no deploy changes it. */
+  readonly tradingHalt: string;
   /** Folder of the cutover's evidence, one key a gate. */
   readonly evidence: string;
   /**
@@ -21,6 +23,7 @@ export function kvPaths(namespace: string): KvPaths {
     workerLease: `${namespace}/${CUTOVER_KEYS.workerLease}`,
     traffic: `${namespace}/${CUTOVER_KEYS.traffic}`,
     sections: `${namespace}/${CUTOVER_KEYS.sections}`,
+    tradingHalt: `${namespace}/trading-halt`,
     evidence: `${namespace}/evidence`,
     claims: `${namespace}/evidence/data-move.lock`,
   };

@@ -14,6 +14,7 @@ import { dataMoveSchema } from "./schema/data-move";
 import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
 import { label, withExample } from "./schema/fields";
+import { gatewaySchema } from "./schema/gateway";
 import { labSchema } from "./schema/lab";
 import { leaseSchema } from "./schema/lease";
 import { alertsSchema, backendSchema, cutoverSchema, legacySchema } from "./schema/operations";
@@ -60,6 +61,8 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
+  /** If omitted, the dashboard can write only under the names that the platform gives it. */
+  gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
   /**

@@ -10,6 +10,8 @@ export class BackendDouble {
   readonly received: string[] = [];
   /** Connections that are open and carried a request that was no health check. */
   readonly connections = new Set<Socket>();
+  /** Responses to paths below /held/, which the test ends. */
+  readonly held: ServerResponse[] = [];
   /** What its health check is answered with. */
   health = 200;
   private readonly sockets = new Set<Socket>();
@@ -56,6 +58,9 @@ export class BackendDouble {
   }
 
   private answer(path: string, socket: Socket, response: ServerResponse): void {
+    // As the app does by default.
+    response.setHeader("access-control-allow-origin", "*");
+    if (path.startsWith("/held/")) return void this.held.push(response);
     switch (path) {
       case "/close":
         return void socket.destroy();

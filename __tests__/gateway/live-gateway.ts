@@ -31,6 +31,7 @@ export class LiveGateway {
   private constructor(
     readonly frontend: string,
     readonly api: string,
+    readonly rlService: string,
     private readonly folder: string,
     private readonly child: ReturnType<typeof spawn>,
     readonly ended: Promise<number | null>,
@@ -56,6 +57,10 @@ export class LiveGateway {
         `server legacy ${environment.legacy.host.tailnetAddress}:${environment.legacy.ports.api}`,
         `server legacy 127.0.0.1:${legacyPort}`,
       ],
+      [
+        `server legacy ${environment.legacy.host.tailnetAddress}:${environment.legacy.ports.frontend}`,
+        `server legacy 127.0.0.1:${legacyPort}`,
+      ],
       ["ipv4@127.0.0.1:9999", `ipv4@127.0.0.1:${admin}`],
       ["/local/", `${folder}/`],
       ...changes,
@@ -65,10 +70,11 @@ export class LiveGateway {
     }
     writeFileSync(join(folder, "haproxy.cfg"), config);
     writeFileSync(join(folder, "gateway.sh"), script(folder, admin, adminUnreachable));
-    writeFileSync(join(folder, "switches.map"), `traffic ${traffic}\nsections ${sections}\n`);
+    writeFileSync(join(folder, "switches.map"), `traffic ${traffic}\nsections ${sections}\ntrading open\n`);
     const child = spawn("bash", [join(folder, "gateway.sh")], { stdio: ["ignore", "pipe", "pipe"] });
     const ended = new Promise<number | null>((resolve) => child.on("exit", (code) => resolve(code)));
-    const gateway = new LiveGateway(`http://127.0.0.1:${frontend}`, `http://127.0.0.1:${api}`, folder, child, ended);
+    const url = (port: number) => `http://127.0.0.1:${port}`;
+    const gateway = new LiveGateway(url(frontend), url(api), url(rl), folder, child, ended);
     for (const stream of [child.stdout, child.stderr])
       stream.on("data", (text: Buffer) => (gateway.output += text.toString()));
     return gateway;
@@ -79,8 +85,8 @@ export class LiveGateway {
   }
 
   /** Replaces the map file as Nomad's templates do: written beside it, then renamed. */
-  writeSwitches(traffic: string, sections: string): void {
-    writeFileSync(join(this.folder, "switches.new"), `traffic ${traffic}\nsections ${sections}\n`);
+  writeSwitches(traffic: string, sections: string, trading = "open"): void {
+    writeFileSync(join(this.folder, "switches.new"), `traffic ${traffic}\nsections ${sections}\ntrading ${trading}\n`);
     renameSync(join(this.folder, "switches.new"), join(this.folder, "switches.map"));
   }
 

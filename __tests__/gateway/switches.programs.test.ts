@@ -2,14 +2,27 @@ import { request } from "node:http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
+import { formatRecord, parseRecord } from "../../runtime/guardian/halt-record.mjs";
 import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
 import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./live-gateway";
 
 test("without a key, legacy serves and sections are closed", () => {
-  expect(switchesTemplate("gvfx")).toBe(
-    'traffic {{ keyOrDefault "gvfx/traffic" "legacy" }}\nsections {{ keyOrDefault "gvfx/sections" "closed" }}\n',
-  );
+  expect(switchesTemplate("gvfx").split("\n").slice(0, 2)).toEqual([
+    'traffic {{ keyOrDefault "gvfx/traffic" "legacy" }}',
+    'sections {{ keyOrDefault "gvfx/sections" "closed" }}',
+  ]);
+});
+
+test.each([
+  ["", false],
+  [formatRecord({ since: "T", reason: "x", resumedAt: "U", state: "resumed" }), false],
+  [formatRecord({ state: "halted", since: "T", reason: '{"state":"resumed"' }), true],
+  ["stop", true],
+  ['{ "state": "resumed" }', true],
+])("the template and the CLI agree on whether the value %j halts", (value, halts) => {
+  const pattern = JSON.parse(/regexMatch (".*") }}open/.exec(switchesTemplate("gvfx"))![1]);
+  expect([!new RegExp(pattern).test(value), parseRecord(value)?.state === "halted"]).toEqual([halts, halts]);
 });
 
 /** GET by path as it is written: `fetch` would resolve dots and slashes first. */

@@ -45,19 +45,21 @@ export interface JobRulesOptions {
 
 /** A job: registers its own services, and reads or writes the keys that are its business. */
 export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
-  const { workerOwner, workerLease, traffic, sections, claims } = kvPaths(namespace);
+  const { workerOwner, workerLease, traffic, sections, tradingHalt, claims } = kvPaths(namespace);
   const service = each(servicesOf(job), WRITE);
   switch (job) {
     case JOBS.worker:
       return { service, key: { [workerOwner]: READ, [workerLease]: WRITE }, session: each(leaseNodes, WRITE) };
     case JOBS.gateway:
-      return { service, key: each([traffic, sections], READ) };
+      return { service, key: each([traffic, sections, tradingHalt], READ) };
     case JOBS.guardian:
       return {
         service,
         key: {
           ...each([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...each([workerLease, claims], READ),
+          // In both modes: it completes a halt that was ordered while Consul was down.
+          [tradingHalt]: WRITE,
         },
       };
     case JOBS.metrics:
@@ -77,11 +79,11 @@ export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[
   return { key: { [workerOwner]: READ, [workerLease]: WRITE }, session: each(leaseNodes, WRITE) };
 }
 
-/** Who runs a cutover: moves owner, traffic and sections by check-and-set, and records the evidence. Sees the lease and its session, never takes it. */
+/** Who runs a cutover: moves owner, traffic and sections, halts trading, and records the evidence. Sees the lease and its session, never takes it. */
 export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
-  const { workerOwner, workerLease, traffic, sections, evidence } = kvPaths(namespace);
+  const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);
   return {
-    key: { ...each([workerOwner, traffic, sections], WRITE), [workerLease]: READ },
+    key: { ...each([workerOwner, traffic, sections, tradingHalt], WRITE), [workerLease]: READ },
     key_prefix: { [`${evidence}/`]: WRITE },
     service: each(PLATFORM_SERVICES, READ),
     node: each(nodes, READ),

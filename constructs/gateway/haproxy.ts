@@ -1,4 +1,4 @@
-/** HAProxy's configuration: balances over healthy allocations, carries the traffic switch, never replays an order. */
+/** HAProxy's configuration: balances over healthy allocations, applies the switches, never replays an order. */
 import { BACKFILL_PATH, LONG_ROUTES, LONGEST_CALL, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
 import {
   allocationServiceName,
@@ -8,6 +8,8 @@ import {
   type GatewayService,
 } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
+import { haltRules, ORDER_COUNTER_SECTION } from "./halt";
+import { FRAME_RULE, originRules } from "./origins";
 
 /** Answered by the gateway itself on each of its ports: the process is alive. */
 export const GATEWAY_HEALTH_PATH = "/.gvfx/gateway";
@@ -17,7 +19,7 @@ export const SIDE_HEADER = "x-gvfx-side";
 
 const answeredBy = (side: "nomad" | "legacy"): string => `  http-response set-header ${SIDE_HEADER} ${side}`;
 export const CONFIG_FILE = "/local/haproxy.cfg";
-/** Map file that holds the traffic and section switches; a change is applied through the admin socket, without a reload. */
+/** Map file that holds the traffic, section and trading switches; a change is applied through the admin socket, without a reload. */
 export const SWITCHES_MAP = "/local/switches.map";
 /** Admin socket; reachable inside the gateway's own container only. */
 export const ADMIN_SOCKET_PORT = 9999;
@@ -63,7 +65,8 @@ export function haproxyConfig(env: Environment): string {
       globalSection(),
       resolversSection(),
       defaultsSection(),
-      ...upstreams(env).flatMap((u) => [frontendSection(u), nomadBackend(env, u), legacyBackend(env, u)]),
+      ...upstreams(env).flatMap((u) => [frontendSection(env, u), nomadBackend(env, u), legacyBackend(env, u)]),
+      ORDER_COUNTER_SECTION,
     ].join("\n\n") + "\n"
   );
 }
@@ -124,7 +127,7 @@ function defaultsSection(): string {
   default-server check inter 1s fall 2 rise 1 resolvers consul resolve-prefer ipv4 init-addr none`;
 }
 
-function frontendSection({ service, listen }: Upstream): string {
+function frontendSection(env: Environment, { service, listen }: Upstream): string {
   const lines = [
     `frontend ${service}`,
     `  bind :${listen}`,
@@ -132,6 +135,9 @@ function frontendSection({ service, listen }: Upstream): string {
     `  # Orders are placed by API calls: a replayed one trades twice.`,
     `  acl safe_method method ${SAFE_METHODS.join(" ")}`,
     `  http-request disable-l7-retry unless safe_method`,
+    ...originRules(env),
+    // Legacy's frontend calls its API directly, so the frontend's port needs the halt too.
+    ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP)),
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
     `  # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.`,
     `  acl names_side req.hdr(${SIDE_HEADER}) -m str nomad legacy`,
@@ -150,6 +156,7 @@ function frontendSection({ service, listen }: Upstream): string {
       `  acl to_nomad var(txn.traffic) -m str nomad`,
       `  acl sections_open var(txn.sections) -m str open`,
       ...sectionGate("to_nomad !sections_open"),
+      FRAME_RULE,
     );
   }
   lines.push(

@@ -1,12 +1,19 @@
-/** How the traffic and section switches reach HAProxy: Consul KV, a map file, the admin socket. */
+/** How the traffic, section and trading switches reach HAProxy: Consul KV, a map file, the admin socket. */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
+import { RESUMED_PREFIX } from "../../runtime/guardian/halt-record.mjs";
 import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 
-/** The map file as a template. Without a key: legacy serves, sections are closed. */
+/** The map file as a template. Without a key: legacy serves, sections are closed, trading is not halted. */
 export function switchesTemplate(namespace: string): string {
-  const { traffic, sections } = kvPaths(namespace);
-  return `traffic {{ keyOrDefault "${traffic}" "legacy" }}\nsections {{ keyOrDefault "${sections}" "closed" }}\n`;
+  const { traffic, sections, tradingHalt } = kvPaths(namespace);
+  const notHalted = JSON.stringify(`^($|[{]${RESUMED_PREFIX.slice(1)})`);
+  return [
+    `traffic {{ keyOrDefault "${traffic}" "legacy" }}`,
+    `sections {{ keyOrDefault "${sections}" "closed" }}`,
+    `trading {{ if keyOrDefault "${tradingHalt}" "" | trimSpace | regexMatch ${notHalted} }}open{{ else }}halted{{ end }}`,
+    "",
+  ].join("\n");
 }
 
 /** Longest time between a change of the map file and HAProxy acting on it: the script looks at the file five times a second. */

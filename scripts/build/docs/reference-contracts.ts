@@ -84,6 +84,7 @@ export function contractsPage(env: Environment): string {
     `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
     `| \`${kv.traffic}\` | ${codes(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
     `| \`${kv.sections}\` | ${codes(SECTION_STATES)} | whether the section routes are open |`,
+    `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading-halt.md). Any value but a resumed record halts |`,
     `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
     "",
     "## Nomad variables",

@@ -1,0 +1,165 @@
+/** The trading halt and the Origin check in the real HAProxy. The app's services are doubles. */
+import { connect } from "node:net";
+import { allowedOrigins } from "../../constructs/gateway/origins";
+import { API_WRITES } from "../../contracts/http-writes";
+import { HALTED_STATUS } from "../../contracts/trading";
+import { readGatewayTrading } from "../../scripts/systems/app/gateway";
+import { request } from "../../scripts/systems/http";
+import { environment } from "../jobs/worked-example";
+import { BackendDouble } from "./backend-double";
+import { DnsDouble } from "./dns-double";
+import { describeWithHaproxy, LiveGateway, until } from "./live-gateway";
+
+/** Sends the request as written; HTTP clients would normalize it. @returns the status */
+function send(base: string, line: string, headers: readonly string[] = [], body = ""): Promise<number> {
+  const { hostname, port } = new URL(base);
+  const host = headers.some((header) => header.startsWith("Host:")) ? [] : ["Host: gateway:8787"];
+  const head = [`${line} HTTP/1.1`, ...host, ...headers, `Content-Length: ${body.length}`, "Connection: close"];
+  return new Promise((resolve, reject) => {
+    const socket = connect(Number(port), hostname, () => {
+      socket.write(`${head.join("\r\n")}\r\n\r\n`);
+      if (body) setTimeout(() => socket.write(body), 50);
+    });
+    socket.on("error", reject).once("data", (data) => {
+      resolve(Number(data.toString().split(" ")[1]));
+      socket.destroy();
+    });
+  });
+}
+
+describeWithHaproxy("the gateway's protections", () => {
+  let dns: DnsDouble;
+  let backend: BackendDouble;
+  let gateway: LiveGateway;
+  const switchTo = async (trading: "halted" | "open", traffic = "nomad") => {
+    gateway.writeSwitches(traffic, "open", trading);
+    await until(async () => (await readGatewayTrading(gateway.api)).trading === trading, `trading is ${trading}`);
+    backend.received.length = 0;
+  };
+
+  beforeAll(async () => {
+    [dns, backend] = await Promise.all([DnsDouble.start(), BackendDouble.start()]);
+    for (const service of ["api", "frontend", "rl-service"]) dns.services.set(`_gvfx-${service}-alloc`, [backend.port]);
+    gateway = await LiveGateway.start({ dnsPort: dns.port, legacyPort: backend.port });
+    for (const port of [gateway.api, gateway.frontend, gateway.rlService])
+      await until(async () => (await send(port, "POST /ready").catch(() => 0)) === 200, "every port serves");
+  });
+  afterAll(async () => {
+    await gateway.stop();
+    await backend.stop();
+    dns.stop();
+  });
+
+  const SPELLINGS = [
+    "/agent/enable",
+    "/agent/enable/",
+    "/agent/enable?x=/close",
+    "//agent///enable",
+    "/AGENT/Enable",
+    "/agent/%65nable",
+    "/agent/%2565nable",
+    "/agent%2Fenable",
+    "/agent/ena%09ble",
+    "/agent/enable/.",
+    "/agent/enable/x/..",
+    "/agent/enable/x/%2e%2e",
+    "/agent\\enable",
+    "/agent/enable#x",
+    "/agents/gold-rl-agent/runs/7d1f/decisions",
+    "/agents/%00/runs/7d1f/decisions",
+    "/agents/%2f/runs/7d1f/d%65cisions",
+  ];
+
+  test.each(["nomad", "legacy"])("a halt passes no spelling of an order to %s", async (traffic) => {
+    await switchTo("open");
+    await switchTo("halted", traffic);
+    const statuses = await Promise.all([
+      ...SPELLINGS.flatMap((path) => [
+        send(gateway.api, `POST ${path}`),
+        send(gateway.frontend, `POST /api/backend${path}`),
+      ]),
+      send(gateway.api, "POST http://gateway:8787/agent/enable"),
+      send(gateway.api, "post /agent/enable"),
+      send(gateway.api, "POST /ideas", ["Host: gateway/agent/enable?"]),
+    ]);
+    expect(backend.received).toEqual([]);
+    // HAProxy itself rejects some as malformed.
+    expect(statuses.filter((status) => status !== HALTED_STATUS && status !== 400)).toEqual([]);
+    expect(statuses.slice(0, 2)).toEqual([HALTED_STATUS, HALTED_STATUS]);
+  });
+
+  test("a halt refuses exactly the app's routes that open a position, and a resume passes them", async () => {
+    const refused = async () => {
+      const lines = API_WRITES.map(({ method, path }) => `${method} ${path}`);
+      const statuses = await Promise.all(lines.map((line) => send(gateway.api, line.replaceAll(/:\w+/g, "7d1f-a_B"))));
+      return lines.filter((_, index) => statuses[index] !== 200);
+    };
+    await switchTo("halted");
+    expect(await refused()).toEqual(["POST /agent/enable", "POST /agents/:agentId/runs/:runId/decisions"]);
+    expect(await send(gateway.api, "GET /agents/a%20b/runs/1/decisions")).toBe(200);
+    expect(await send(gateway.api, "POST /trades/1/close", ["Host: [fd7a::1]:8787"])).toBe(200);
+    await switchTo("open");
+    expect(await refused()).toEqual([]);
+  });
+
+  test("during a halt, the configuration can be saved only with the kill switch on", async () => {
+    const save = (value: string) =>
+      send(gateway.frontend, "PUT /api/backend/agent/config", [], `{"mode":"paper","kill_switch"${value}}`);
+    await switchTo("halted");
+    expect([await save(":false"), await save(" :\n false"), await save(":true")]).toEqual([423, 423, 200]);
+    await switchTo("open");
+    expect(await save(":false")).toBe(200);
+  });
+
+  test("counts an order until its response, and no other request", async () => {
+    await switchTo("open");
+    const inFlight = async () => (await readGatewayTrading(gateway.api)).inFlight;
+    const requests = [send(gateway.frontend, "POST /held/agent/enable"), send(gateway.api, "POST /held/news/ingest")];
+    await until(() => backend.held.length === 2, "both requests reach the backend");
+    await switchTo("halted");
+    expect(await inFlight()).toBe(1);
+    for (const response of backend.held.splice(0)) response.end();
+    expect(await Promise.all(requests)).toEqual([200, 200]);
+    await until(async () => (await inFlight()) === 0, "the count returns to 0");
+  });
+
+  describe.each(["api", "frontend", "rlService"] as const)("on the port of %s", (port) => {
+    const OWN = "http://gvfx-frontend.service.consul:3000";
+    beforeAll(() => switchTo("open"));
+
+    test("writes pass without Origin, and from each name of the dashboard", async () => {
+      const headers = [[], ...allowedOrigins(environment).map((origin) => [`Origin: ${origin}`])];
+      const statuses = await Promise.all(headers.map((header) => send(gateway[port], "POST /agent/enable", header)));
+      expect(new Set(statuses)).toEqual(new Set([200]));
+    });
+
+    test.each([
+      [["Origin: http://foreign.test"]],
+      [["Origin: null"]],
+      [["Origin:"]],
+      [["Origin: http://rebound.test:3000", "Host: rebound.test:3000"]],
+      [["Origin: http://gvfx-frontend.service.consul:3000.foreign.test"]],
+      [["Origin: http://gvfx-frontend.service.consul:9090"]],
+      [[`Origin: http://foreign.test, ${OWN}`]],
+      [["Origin: http://foreign.test", `Origin: ${OWN}`]],
+    ])("a write with %j is refused", async (headers) => {
+      backend.received.length = 0;
+      for (const method of ["POST", "PUT", "PATCH", "DELETE"])
+        expect(await send(gateway[port], `${method} /agent/enable`, headers)).toBe(403);
+      expect(backend.received).toEqual([]);
+    });
+
+    test("the refusal names the field, and a foreign page cannot read a response", async () => {
+      const from = (origin: string, method: "GET" | "POST") =>
+        request(`${gateway[port]}/trades`, { method, headers: { origin } });
+      expect(JSON.parse((await from("null", "POST")).text).error).toContain("gateway.allowedOrigins");
+      const allowed = async (origin: string) => (await from(origin, "GET")).headers["access-control-allow-origin"];
+      expect([await allowed(OWN), await allowed("http://foreign.test")]).toEqual(["*", undefined]);
+    });
+  });
+
+  test("a foreign page cannot frame the dashboard", async () => {
+    const { headers } = await request(`${gateway.frontend}/controls`);
+    expect(headers["content-security-policy"]).toBe("frame-ancestors 'self'");
+  });
+});

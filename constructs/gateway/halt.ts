@@ -1,0 +1,48 @@
+/** The gateway's layer of a trading halt: it refuses the requests that can open a position, and counts those in flight. */
+import { API_WRITES } from "../../contracts/http-writes";
+import { AGENT_CONFIG_PATH, HALTED_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
+
+const ORDER_COUNTER = "orders_in_flight";
+
+/** One counter for all ports. HAProxy decrements it when a request ends. */
+export const ORDER_COUNTER_SECTION = `backend ${ORDER_COUNTER}\n  stick-table type integer size 10 store conn_cur`;
+
+/** Matching the last segment also covers the frontend's proxy prefix, repeated slashes and any parameter value. */
+const OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opensPosition).map(({ path }) =>
+  path.split("/").at(-1),
+);
+
+function refuse(message: string, condition: string): string {
+  const body = JSON.stringify({ error: `Trading is halted: ${message}` });
+  return `  http-request return status ${HALTED_STATUS} content-type application/json string '${body}' if halted ${condition}`;
+}
+
+/**
+ * Rules for the API's and the frontend's port. Bun, Hono and Next.js each decode and normalize a path, so no list of
+ * spellings is complete. During a halt, a write must therefore have a path that none of them changes.
+ * @param switchesMap file that holds the `trading` switch
+ */
+export function haltRules(switchesMap: string): string[] {
+  const state = `{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(${ORDER_COUNTER})]}`;
+  return [
+    `  http-request set-var(txn.trading) str(trading),map(${switchesMap},halted)`,
+    `  http-request return status 200 content-type application/json lf-string '${state}' if safe_method { path ${TRADING_STATE_PATH} }`,
+    `  acl halted var(txn.trading) -m str halted`,
+    `  acl opens_position path -i -m reg /(${OPENING_SEGMENTS.join("|")})/*$`,
+    `  acl plain_path path -m reg ^/[A-Za-z0-9/_-]*$`,
+    `  # Bun builds the URL from Host and path, so a Host with a slash could select the route.`,
+    `  acl odd_host req.fhdr(host) -m reg [^]A-Za-z0-9.:_[-]`,
+    refuse("this request could open a position. Fix: gvfx trading resume", "!safe_method opens_position"),
+    refuse("a write needs a path without encoded characters or dots.", "!safe_method !plain_path"),
+    refuse("a write needs a valid Host header.", "!safe_method odd_host"),
+    `  # A dashboard that was opened before the halt saves the kill switch as off.`,
+    `  acl saves_config path -i -m reg ${AGENT_CONFIG_PATH.replaceAll("/", "/+")}/*$`,
+    `  http-request wait-for-body time 5s if halted !safe_method saves_config`,
+    `  acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'`,
+    refuse(
+      "this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume",
+      "!safe_method saves_config clears_kill_switch",
+    ),
+    `  http-request track-sc0 int(0) table ${ORDER_COUNTER} if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host`,
+  ];
+}

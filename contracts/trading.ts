@@ -1,0 +1,10 @@
+/** What the gateway and the CLI agree on about a trading halt (docs/guides/trading-halt.md). */
+
+/** The gateway answers GET itself: `{ "trading": "halted" | "open", "inFlight": <requests that may open a position> }`. */
+export const TRADING_STATE_PATH = "/.gvfx/trading";
+
+/** 423 Locked. A 5xx would count as an outage in the error ratios, and invite a retry. */
+export const HALTED_STATUS = 423;
+
+/** The app's configuration route, which can also clear the kill switch. */
+export const AGENT_CONFIG_PATH = "/agent/config";

@@ -1,0 +1,23 @@
+/** What the gateway accepts from browsers. */
+import * as z from "zod";
+import { withExample } from "./fields";
+
+const ORIGIN = /^https?:\/\/([a-z0-9_-]+(\.[a-z0-9_-]+)*\.?|\[[0-9a-f:]+\])(:\d+)?\/?$/i;
+
+export const gatewaySchema = z.strictObject({
+  /**
+   * Further origins of the app's dashboard, such as a DNS alias or an HTTPS proxy. The gateway refuses a browser's
+   * writes from any other. The frontend's Consul names and the app nodes' names and addresses are always allowed.
+   */
+  allowedOrigins: z.array(
+    withExample(
+      z
+        .string()
+        .refine(
+          (text) => ORIGIN.test(text) && URL.canParse(text),
+          "must be an origin as the address bar shows it: scheme, host and port, without a path or wildcard",
+        ),
+      "https://trading.example.com",
+    ),
+  ),
+});
