@@ -10,8 +10,9 @@ export interface Request {
   readonly headers: IncomingMessage["headers"];
   readonly body: string;
 }
-interface Answer {
+export interface Answer {
   readonly status: number;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: unknown;
 }
 
@@ -43,7 +44,7 @@ export async function double(
       // Undefined: the connection breaks without an answer.
       if (!given) return res.destroy();
       res
-        .writeHead(given.status, { "content-type": "application/json" })
+        .writeHead(given.status, { "content-type": "application/json", ...given.headers })
         .end(given.body === undefined ? "" : typeof given.body === "string" ? given.body : JSON.stringify(given.body));
     });
   });
@@ -107,7 +108,7 @@ export class ConsulKv {
         : { status: 404 };
     }
     this.beforeWrite(key);
-    if (String(this.keys.get(key)?.index) !== request.query.get("cas")) return { status: 200, body: "false" };
+    if (String(this.keys.get(key)?.index ?? 0) !== request.query.get("cas")) return { status: 200, body: "false" };
     this.set(key, request.body, Number(request.query.get("flags") ?? 0));
     this.writes.push(`${key}=${request.body}`);
     return { status: 200, body: "true" };

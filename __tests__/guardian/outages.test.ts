@@ -2,9 +2,11 @@
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { AutoRollback } from "../../runtime/guardian/auto-rollback.mjs";
 import { Claims } from "../../runtime/guardian/claims.mjs";
+import { formatRecord } from "../../runtime/guardian/halt-record.mjs";
 import { Observer } from "../../runtime/guardian/observer.mjs";
 import { Outages } from "../../runtime/guardian/outages.mjs";
 import { Switches } from "../../runtime/guardian/rollback.mjs";
+import { TradingHalt } from "../../runtime/guardian/trading-halt.mjs";
 import { environment } from "../jobs/worked-example";
 import { ConsulKv, double, KEYS, type Double } from "./doubles";
 
@@ -33,11 +35,16 @@ function startGuardian() {
     new Switches(access, KEYS),
     new Claims(() => now),
   );
+  const runtime = { now: () => now, log: () => undefined };
+  const notify = (kind: string, severity: string, summary: string, facts: object) =>
+    void alerts.push({ kind, severity, summary, ...facts });
+  const haltSettings = { api: server.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
   outages = new Outages(
     observer,
-    { now: () => now, log: () => undefined },
-    (kind, severity, summary, facts) => alerts.push({ kind, severity, summary, ...facts }),
+    runtime,
+    notify,
     { append: (_kind, { verdict }) => evidence.push(verdict) },
+    new TradingHalt(haltSettings, observer.switches, runtime, notify),
   );
 }
 
@@ -47,7 +54,7 @@ async function advance(seconds: number, eachCheck = () => {}) {
     eachCheck();
     if (!down.has("worker") && !down.has("exchange")) dataAt = now;
     kv.leaseHeld = !down.has("worker") && !down.has("lease");
-    await Promise.all([outages.observer.poll(), outages.sync(delivered)]);
+    await Promise.all([outages.observer.poll(), outages.sync(delivered), outages.tradingHalt.check()]);
     outages.evaluate();
   }
 }
@@ -79,6 +86,25 @@ beforeEach(async () => {
   await advance(4);
 });
 afterEach(() => server.close());
+
+test("a halt and its resume send one alert each, through a restart, and the kill switch sends none", async () => {
+  const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
+  const restartAndWait = async () => {
+    await advance(40);
+    startGuardian();
+    await advance(40);
+  };
+  kv.set(KEYS.tradingHalt, formatRecord({ state: "halted", ...halt }));
+  down.add("kill-switch");
+  await restartAndWait();
+  kv.set(KEYS.tradingHalt, formatRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
+  down.delete("kill-switch");
+  await restartAndWait();
+  expect(alerts).toMatchObject([
+    { kind: "trading-halt", severity: "warning", ...halt },
+    { kind: "trading-halt", severity: "info", ...halt },
+  ]);
+});
 
 test.each([
   ["worker", "", "worker"],

@@ -1,6 +1,6 @@
 /** The dashboard's logic: current state, time axis and events. */
 import { screen, type Mark } from "../../constructs/metrics/screen";
-import { formatDuration, formatTicks } from "../../runtime/screen/format.mjs";
+import { formatDuration, formatTicks, formatTime } from "../../runtime/screen/format.mjs";
 import { judgeState, type Sample } from "../../runtime/screen/state.mjs";
 import { findEvents, fitWindow, type Series } from "../../runtime/screen/timeline.mjs";
 import { environment } from "../jobs/worked-example";
@@ -13,10 +13,22 @@ const byNode = (values: Record<string, number>): Sample[] =>
 describe("current state", () => {
   test("without data, every card is unknown", () => {
     expect(judgeState(state, {}).map(({ title, level }) => [title, level])).toEqual([
+      ["Trading", "unknown"],
       ["Worker", "unknown"],
       ["Nodes", "unknown"],
       ["Backup lag", "unknown"],
     ]);
+  });
+
+  test("a halt shows its time and reason", () => {
+    const halt = [sample(1, { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" })];
+    const detail = `Since ${formatTime(Date.UTC(2026, 10, 26, 3) / 1_000)}: bad fills`;
+    expect(judgeState(state, { halt })[0]).toMatchObject({ level: "warning", value: "Halted", detail });
+  });
+
+  test("trading is healthy only without a halt and without the kill switch", () => {
+    const levelOf = (killSwitch: Sample[]) => judgeState(state, { halt: [sample(0)], killSwitch })[0].level;
+    expect([levelOf([]), levelOf([sample(1)])]).toEqual(["healthy", "warning"]);
   });
 
   test.each<[owners: string[], active: Record<string, number>, level: string, value: string]>([
@@ -26,13 +38,13 @@ describe("current state", () => {
     [["nomad"], {}, "unknown", "No data"],
     [["legacy"], { a: 0 }, "unknown", "Assigned to legacy"],
     [["legacy"], { a: 1 }, "warning", "Running on a"],
-    [["nobody"], { a: 0 }, "warning", "Trading is halted"],
+    [["nobody"], { a: 0 }, "warning", "Stopped"],
     [["unknown"], { a: 0 }, "unknown", "No data"],
     [[], { a: 1 }, "unknown", "Running on a"],
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
   ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
     const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
-    expect(judgeState(state, { owner, worker: byNode(active) })[0]).toMatchObject({ level, value });
+    expect(judgeState(state, { owner, worker: byNode(active) })[1]).toMatchObject({ level, value });
   });
 
   test.each<[up: Record<string, number>, level: string, value: string]>([
@@ -40,7 +52,7 @@ describe("current state", () => {
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
   ])("nodes %j are %s", (up, level, value) => {
-    expect(judgeState(state, { nodes: byNode(up) })[1]).toMatchObject({ level, value });
+    expect(judgeState(state, { nodes: byNode(up) })[2]).toMatchObject({ level, value });
   });
 
   test.each([
@@ -49,7 +61,7 @@ describe("current state", () => {
     [state.maxLagSeconds + 1, "critical"],
     [NaN, "unknown"],
   ])("a backup lag of %d s is %s", (lag, level) => {
-    expect(judgeState(state, { backupLag: [sample(lag)] })[2].level).toBe(level);
+    expect(judgeState(state, { backupLag: [sample(lag)] })[3].level).toBe(level);
   });
 });
 

@@ -33,7 +33,7 @@ export interface GuardianSettings {
     readonly lookBackMs: number;
   };
   readonly triggers: Readonly<Record<keyof Environment["cutover"]["rollback"], Trigger>>;
-  readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims">;
+  readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims" | "tradingHalt">;
   readonly ledger: string;
   readonly alerts: AlertSettings;
   readonly outages: OutageSettings;

@@ -32,12 +32,12 @@ export { GUARDIAN_PORT };
 
 export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
   const { namespace } = env.nomad;
-  const { workerOwner, workerLease, traffic, claims } = kvPaths(namespace);
+  const { workerOwner, workerLease, traffic, claims, tradingHalt } = kvPaths(namespace);
   const settings = guardianSettings(env, {
     port: GUARDIAN_PORT,
     api: serviceUrl(env, "api"),
     rlService: serviceUrl(env, "rl-service"),
-    keys: { workerOwner, workerLease, traffic, claims },
+    keys: { workerOwner, workerLease, traffic, claims, tradingHalt },
     ledger: GUARDIAN_LEDGER,
   });
   return {

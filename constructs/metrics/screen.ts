@@ -32,7 +32,7 @@ export interface Mark {
 export interface CurrentState {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
-  readonly queries: Readonly<Record<"owner" | "worker" | "nodes" | "backupLag", string>>;
+  readonly queries: Readonly<Record<"halt" | "killSwitch" | "owner" | "worker" | "nodes" | "backupLag", string>>;
 }
 
 export interface Screen {
@@ -54,6 +54,8 @@ export function screen(env: Environment): Screen {
       nodes: [...env.nodes, env.witness].map(({ name }) => name),
       maxLagSeconds: maxLag.seconds,
       queries: {
+        halt: `max by (since, reason) (${current("gvfx_guardian_trading_halted")})`,
+        killSwitch: `max(${current('gvfx_guardian_outage{finding="kill-switch"}')})`,
         owner: `max by (worker_owner) (${current("gvfx_guardian_switches")})`,
         worker: `max by (node) (${current('gvfx_worker_lease_phase{phase="active"}')})`,
         nodes: `min by (node) (${current('up{job="nomad"}')})`,
@@ -69,6 +71,12 @@ export function screen(env: Environment): Screen {
         when: "missing",
       },
       { what: "Outage:", expr: OUTAGES, by: "finding", when: "lasts" },
+      {
+        what: "Trading halted:",
+        expr: "max by (reason) (gvfx_guardian_trading_halted == 1)",
+        by: "reason",
+        when: "lasts",
+      },
       { what: "Node unreachable:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },
       {
         what: "No active worker",

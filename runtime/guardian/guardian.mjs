@@ -11,6 +11,7 @@ import { readFileSync } from "node:fs";
 import { ALERT_SECRETS } from "./destination.mjs";
 import { describe } from "./http.mjs";
 import { serve } from "./metrics.mjs";
+import { HALT_CHECK_INTERVAL_MS } from "./trading-halt.mjs";
 import { Watch } from "./watch.mjs";
 
 /** Entries that are not delivered by then are lost: Nomad kills the guardian ten seconds after the signal. */
@@ -62,6 +63,7 @@ async function main() {
 
   void watch.checkOutages();
   const checking = setInterval(() => void watch.checkOutages(), settings.outages.checkIntervalMs);
+  const checkingHalt = setInterval(() => void watch.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
 
   while (!stopping) {
     const due = Date.now() + settings.probeIntervalMs;
@@ -82,6 +84,7 @@ async function main() {
   }
 
   clearInterval(checking);
+  clearInterval(checkingHalt);
   watch.ledger.append("stop", { verdict: watch.verdict(), mode: settings.mode });
   await Promise.race([watch.deliver(), new Promise((resolve) => setTimeout(resolve, LAST_DELIVERY_MS))]);
   server.close();

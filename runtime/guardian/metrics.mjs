@@ -31,7 +31,15 @@ const VERDICTS = ["pass", "fail", "inconclusive"];
  * @property {Readonly<Record<string, number>>} versions that are deployed, by job
  * @property {readonly string[]} procedures that are at work
  * @property {readonly string[]} [outages] ids of reported causes and symptoms
+ * @property {import("./halt-record.mjs").Halt | null} [tradingHalt] null: trading is not halted; absent: not known yet
  */
+
+/** @param {Reading["tradingHalt"]} halt @returns {[string, number][]} */
+function haltSamples(halt) {
+  if (!halt) return halt === null ? [["", 0]] : [];
+  const quote = (/** @type {string} */ text) => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
+  return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
+}
 
 /** @param {Reading} reading @returns {string} Prometheus text format 0.0.4 */
 export function metricsText(reading) {
@@ -54,6 +62,7 @@ export function metricsText(reading) {
     ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(reading.versions)),
     ...family("procedure", "gauge", "1 for each running procedure, such as a cutover or a drill", reading.procedures.map((kind) => [`kind="${kind}"`, 1])),
     ...family("outage", "gauge", "1 for each cause or symptom that was paged for and has not recovered", (reading.outages ?? []).map((id) => [`finding="${id}"`, 1])),
+    ...family("trading_halted", "gauge", "1 during a trading halt, with its time and reason; absent while unknown", haltSamples(reading.tradingHalt)),
     ...Object.entries(reading.gauges).flatMap(([name, value]) => family(name, "gauge", name.replaceAll("_", " "), [["", value]])),
     ...Object.entries(reading.counters).flatMap(([name, value]) => family(name, "counter", name.replaceAll("_", " "), [["", value]])),
   ];
@@ -69,6 +78,11 @@ export function metricsText(reading) {
 export function serve(port, watch) {
   const server = createServer((req, res) => {
     const path = (req.url ?? "/").split("?")[0];
+    // Only a browser sends Origin. A web page must not forge alerts through an operator's browser.
+    if (req.method === "POST" && req.headers.origin !== undefined) {
+      res.writeHead(403).end();
+      return;
+    }
     if (req.method === "POST" && path === "/api/v2/alerts") {
       watch.measured.take(req).then((status) => res.writeHead(status).end(), () => res.destroy());
       return;

@@ -1,14 +1,11 @@
 /**
- * Two workers trade everything twice. The one that may not run ends by its lease where it has one; of one that was started
- * without it nobody here can end the process, so trading is halted, by the app's own kill switch.
+ * Two workers ingest and reconcile everything twice, so the data that orders rely on may be wrong. The guardian cannot stop
+ * a worker that was started without the lease, so it turns the app's kill switch on.
  */
+import { BREAKER_REASON, FALLBACK_CONFIG } from "./halt-record.mjs";
 import { call, describe, parsed } from "./http.mjs";
 
 const REASON = "gvfx-guardian: two workers ran";
-/** The app's circuit breaker overwrites any reason with this one, and after its cooldown clears a switch that has it. */
-const BREAKER_REASON = "account_risk_circuit_breaker";
-/** The id of the made-up configuration, with the switch off, that the app returns when its store fails. */
-const FALLBACK_CONFIG = "local-fallback";
 
 /** @typedef {"off" | "guardian" | "breaker" | "operator"} SwitchHolder */
 

@@ -1,4 +1,4 @@
-/** Pages for whatever stops trading or serving. Needs neither Prometheus nor a finished round of the rollback triggers. */
+/** Pages for whatever stops ingestion, trading or serving. Needs neither Prometheus nor a finished round of the rollback triggers. */
 import { blocksData, judgeTrading, listFindings } from "./findings.mjs";
 import { describe } from "./http.mjs";
 import { Incident } from "./incident.mjs";
@@ -17,8 +17,10 @@ export class Outages {
   /**
    * @param {import("./observer.mjs").Observer} observer @param {import("./watch.mjs").Runtime} runtime
    * @param {import("./incident.mjs").Notify} notify @param {Pick<import("./ledger.mjs").Ledger, "append">} ledger
+   * @param {import("./trading-halt.mjs").TradingHalt} tradingHalt
    */
-  constructor(observer, { now, log }, notify, ledger) {
+  constructor(observer, { now, log }, notify, ledger, tradingHalt) {
+    this.tradingHalt = tradingHalt;
     this.observer = observer;
     this.settings = observer.settings.outages;
     this.now = now;
@@ -64,8 +66,12 @@ export class Outages {
     )
       this.dataExpectedSince = now;
     this.outage.update(this.findings, state);
+    // Waits for the previous guardian's last announcement, unless Nomad cannot provide it.
+    if (this.stored !== undefined || this.syncError) this.tradingHalt.announce();
+    // An operator's halt has its own alert.
+    const ordered = this.tradingHalt.halt !== undefined;
     this.halt.update(
-      seen.killSwitch
+      seen.killSwitch && !ordered
         ? [
             {
               id: "kill-switch",
@@ -74,7 +80,7 @@ export class Outages {
             },
           ]
         : [],
-      { ...state, complete: state.complete && !state.downtime && !seen.errors["kill-switch"] },
+      { ...state, complete: state.complete && !state.downtime && !ordered && !seen.errors["kill-switch"] },
     );
     if (state.downtime || this.outage.open?.stopped) this.stoppedAt = now;
     this.caughtUp ||=
@@ -140,13 +146,14 @@ export class Outages {
     const { nomad } = this.observer;
     const path = `/v1/var/${this.settings.variable}`;
     try {
-      const state = JSON.stringify({ outage: this.outage.open, halt: this.halt.open, legacy: this.legacy });
+      const state = JSON.stringify({ outage: this.outage.open, halt: this.halt.open, legacy: this.legacy, announced: this.tradingHalt.announced });
       if (this.stored === undefined) {
         this.stored = String((await nomad.get(path))?.Items?.state ?? "{}");
-        const { outage, halt, legacy = this.legacy } = JSON.parse(this.stored);
+        const { outage, halt, legacy = this.legacy, announced } = JSON.parse(this.stored);
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
+        this.tradingHalt.announced ??= announced;
       } else if (delivered && state !== this.stored) {
         await nomad.send("PUT", path, "of the open incidents", { Path: this.settings.variable, Items: { state } });
         this.stored = state;

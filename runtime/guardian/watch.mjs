@@ -17,6 +17,7 @@ import { Sources } from "./sources.mjs";
 import { Spread } from "./spread.mjs";
 import { StuckAllocations } from "./stuck-allocations.mjs";
 import { SystemJobs } from "./system-jobs.mjs";
+import { TradingHalt } from "./trading-halt.mjs";
 import { judge, overall, within } from "./verdict.mjs";
 
 /** @typedef {"duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio"} TriggerName */
@@ -31,7 +32,7 @@ export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailure
  * @property {number} port of /healthz and /metrics
  * @property {import("./sources.mjs").SourceSettings} sources
  * @property {Record<TriggerName, import("./verdict.mjs").Trigger>} triggers
- * @property { { workerOwner: string, workerLease: string, traffic: string, claims: string }} keys
+ * @property { { workerOwner: string, workerLease: string, traffic: string, claims: string, tradingHalt: string }} keys
  * @property {string} ledger folder of the guardian's entries
  * @property {string} [legacyHealthUrl] left out once legacy is retired
  * @property {import("./alerts.mjs").AlertSettings} alerts
@@ -79,7 +80,9 @@ export class Watch {
     this.oneWorker = new OneWorker(settings.sources, access.apiToken, (severity, summary, facts) => notify("one-worker", severity, summary, facts));
     this.claims = new Claims(runtime.now);
     this.observer = new Observer(settings, access, runtime.now, this.switches, this.claims);
-    this.outages = new Outages(this.observer, runtime, notify, this.ledger);
+    const haltSettings = { api: settings.sources.api, apiToken: access.apiToken, key: settings.keys.tradingHalt, idleIntervalMs: settings.outages.checkIntervalMs };
+    this.tradingHalt = new TradingHalt(haltSettings, this.switches, runtime, notify);
+    this.outages = new Outages(this.observer, runtime, notify, this.ledger, this.tradingHalt);
     const silenceExplained = () => this.claims.inDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
     this.backupStream = new StreamWatch({ ...settings.backupStream, namespace: settings.namespace }, access.nomad, runtime, (severity, summary, facts) => this.alert("backup", severity, summary, facts), silenceExplained);
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
@@ -293,6 +296,7 @@ export class Watch {
       versions: this.givenUpJobs.versions(),
       procedures: [...new Set(this.claims.live().map(({ kind }) => kind))],
       outages: this.outages.reading(),
+      tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.known ? null : undefined),
       gauges: { last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000, ledger_waiting: this.ledger.backlog.waiting.length, alerts_waiting: this.alerts.backlog.waiting.length },
       counters: {
         rounds_total: this.rounds,

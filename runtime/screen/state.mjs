@@ -1,5 +1,5 @@
 /** Judges the current state. Missing data is unknown, never healthy. */
-import { formatDuration } from "./format.mjs";
+import { formatDuration, formatTime } from "./format.mjs";
 
 /** @typedef {import("../../constructs/metrics/screen").CurrentState} CurrentState */
 /** @typedef { { metric: Record<string, string>, value: [number, string] }} Sample */
@@ -11,12 +11,25 @@ import { formatDuration } from "./format.mjs";
  * @param {Partial<Record<keyof CurrentState["queries"], readonly Sample[]>>} results of the state's queries
  * @returns {Card[]}
  */
-export function judgeState(state, { owner = [], worker = [], nodes = [], backupLag = [] }) {
+export function judgeState(state, { halt = [], killSwitch = [], owner = [], worker = [], nodes = [], backupLag = [] }) {
   return [
+    { title: "Trading", ...judgeTrading(halt, killSwitch) },
     { title: "Worker", ...judgeWorker(owner, worker) },
     { title: "Nodes", ...judgeNodes(state.nodes, nodes) },
     { title: "Backup lag", ...judgeBackupLag(state.maxLagSeconds, backupLag) },
   ];
+}
+
+/** @param {readonly Sample[]} halts @param {readonly Sample[]} killSwitches @returns {Judgement} */
+function judgeTrading(halts, killSwitches) {
+  const halt = halts.find(({ value }) => Number(value[1]) > 0)?.metric;
+  if (halt) {
+    const since = Date.parse(halt.since) / 1000;
+    return { level: "warning", value: "Halted", detail: `Since ${Number.isNaN(since) ? "an unknown time" : formatTime(since)}: ${halt.reason}` };
+  }
+  if (killSwitches.length > 0) return { level: "warning", value: "Kill switch is on", detail: "Set in the app, not by gvfx trading halt" };
+  if (halts.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx trading status" };
+  return { level: "healthy", value: "Not halted", detail: "To stop orders: gvfx trading halt" };
 }
 
 /** @param {readonly Sample[]} owners @param {readonly Sample[]} workers @returns {Judgement} */
@@ -32,7 +45,7 @@ function judgeWorker(owners, workers) {
     return { level: "warning", value, detail: `${detail}. Nomad's worker has not stopped yet` };
   }
   if (owner === "legacy") return { level: "unknown", value: "Assigned to legacy", detail: `${detail}. Its worker is not monitored here` };
-  if (owner === "nobody") return { level: "warning", value: "Trading is halted", detail };
+  if (owner === "nobody") return { level: "warning", value: "Stopped", detail };
   if (owner === "nomad" && workers.length > 0) return { level: "critical", value: "Not running", detail };
   return { level: "unknown", value: "No data", detail };
 }

@@ -1,0 +1,132 @@
+/** The guardian's part in a halt, against doubles of Consul, the gateway and the API. */
+import { BREAKER_REASON, formatRecord, type HaltRecord } from "../../runtime/guardian/halt-record.mjs";
+import { metricsText } from "../../runtime/guardian/metrics.mjs";
+import { Switches } from "../../runtime/guardian/rollback.mjs";
+import { TradingHalt } from "../../runtime/guardian/trading-halt.mjs";
+import { KEYS } from "../guardian/doubles";
+import { API_TOKEN, PlatformDouble } from "./platform-double";
+
+const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
+const HALTED: HaltRecord = { state: "halted", ...HALT };
+const RESUMED: HaltRecord = { state: "resumed", ...HALT, resumedAt: "2026-11-26T04:00:00.000Z" };
+const MARKED = { enabled: true, reason: `gvfx halt ${HALT.since}: bad fills` };
+const OFF = { enabled: false, reason: null };
+
+let platform: PlatformDouble;
+let guardian: TradingHalt;
+let alerts: string[];
+
+const store = (record: HaltRecord) => platform.kv.set(KEYS.tradingHalt, formatRecord(record));
+async function check(times = 2) {
+  for (let n = 0; n < times; n++) {
+    await guardian.check();
+    guardian.announce();
+  }
+}
+
+beforeEach(async () => {
+  [platform, alerts] = [await PlatformDouble.start(), []];
+  guardian = new TradingHalt(
+    { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs: 0 },
+    new Switches({ address: platform.url("consul-1"), token: "t" }, KEYS),
+    { now: Date.now, log: () => undefined },
+    (kind, severity, _summary, { reason }) => alerts.push(`${kind} ${severity} ${reason}`),
+  );
+});
+afterEach(() => platform.close());
+
+test("without a halt it changes and announces nothing, even if the app's own switch is on", async () => {
+  const own = (platform.app.killSwitch = { enabled: true, reason: "set in the app" });
+  await check();
+  expect([platform.kv.writes, platform.app.killSwitch, alerts]).toEqual([[], own, []]);
+});
+
+test("sets the kill switch once Postgres is back", async () => {
+  store(HALTED);
+  platform.app.databaseDown = true;
+  await check();
+  platform.app.databaseDown = false;
+  await check(1);
+  expect([platform.app.killSwitch, alerts]).toEqual([MARKED, ["trading-halt warning bad fills"]]);
+});
+
+test.each([
+  ["never halted", undefined],
+  ["resumed before", { ...RESUMED, since: "2026-01-01T00:00:00.000Z", resumedAt: "2026-01-02T00:00:00.000Z" }],
+])("stores a halt that was ordered without Consul (%s), and keeps it until then", async (_name, record) => {
+  if (record) store(record);
+  guardian.announced = record && { since: record.since, resumed: true };
+  platform.setConsulDown(true);
+  platform.app.killSwitch = MARKED;
+  await check();
+  platform.app.killSwitch = OFF;
+  await check();
+  expect(platform.app.killSwitch).toEqual(MARKED);
+  platform.setConsulDown(false);
+  await check();
+  expect([platform.record(), alerts]).toEqual([HALTED, ["trading-halt warning bad fills"]]);
+});
+
+test.each([
+  ["a stale dashboard", { ...MARKED, enabled: false }],
+  ["a restore", OFF],
+  ["the circuit breaker", { enabled: true, reason: BREAKER_REASON }],
+])("takes the kill switch back from %s, without another alert", async (_name, changed) => {
+  store(HALTED);
+  await check();
+  platform.app.killSwitch = changed;
+  await check(1);
+  expect([platform.app.killSwitch, alerts.length]).toEqual([MARKED, 1]);
+});
+
+test("deleting the key does not end a halt", async () => {
+  store(HALTED);
+  await check();
+  platform.kv.set(KEYS.tradingHalt, "");
+  await check();
+  expect(platform.record()).toEqual(HALTED);
+});
+
+test("undoes neither half of a resume, and announces it once", async () => {
+  store(HALTED);
+  await check();
+  store(RESUMED);
+  await check();
+  expect([platform.record(), platform.app.killSwitch]).toEqual([RESUMED, MARKED]);
+  platform.app.killSwitch = OFF;
+  await check();
+  expect([platform.app.killSwitch, alerts]).toEqual([
+    OFF,
+    ["trading-halt warning bad fills", "trading-halt info bad fills"],
+  ]);
+});
+
+test("a resume in the middle of a check is not undone", async () => {
+  store(HALTED);
+  await check();
+  const answer = platform.app.answer.bind(platform.app);
+  platform.app.answer = (request) => {
+    store(RESUMED);
+    if (request.method === "GET") platform.app.killSwitch = OFF;
+    return answer(request);
+  };
+  await check(1);
+  expect(platform.app.killSwitch).toEqual(OFF);
+});
+
+test("announces a halt that ended between two checks", async () => {
+  store(RESUMED);
+  await check();
+  expect(alerts).toEqual(["trading-halt warning bad fills", "trading-halt info bad fills"]);
+});
+
+test.each([
+  [undefined, []],
+  [null, ["gvfx_guardian_trading_halted 0"]],
+  [{ since: "T", reason: 'a "b"\\\nc' }, ['gvfx_guardian_trading_halted{since="T",reason="a \\"b\\"\\\\ c"} 1']],
+])("the metric for %j", (tradingHalt, lines) => {
+  const empty = { triggers: {}, gauges: {}, counters: {}, backup: {}, revivals: {}, spread: {}, versions: {} };
+  const rest = { overall: "pass", procedures: [], systemJobs: { evaluations: {}, failed: {} } };
+  const text = metricsText({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });
+  expect(text.split("\n").filter((line) => line.startsWith("gvfx_guardian_trading_halted"))).toEqual(lines);
+});
