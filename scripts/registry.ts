@@ -29,6 +29,7 @@ import { reviewCommand } from "./deploy/review/command";
 import { authorityCommand, rotateCommand } from "./keys/rotation/command";
 import { kitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
+import { tradingCommand } from "./trading/command";
 import { migration } from "./migration/extension";
 
 /** A feature that can be removed as a whole. */
@@ -66,6 +67,7 @@ export function createProgram(environment: () => Environment): Command {
       doctorCommand(),
       deployCommand(environment, { checkHealth: waitUntilHealthy }),
     ],
+    "Stop and resume orders:": [tradingCommand(environment)],
     "Check and troubleshoot:": [
       statusCommand(environment),
       whyCommand(environment),
@@ -81,7 +83,7 @@ export function createProgram(environment: () => Environment): Command {
       authorityCommand(environment),
       kitCommand(environment),
     ],
-    "Move data and trading:": [
+    "Move data and the worker:": [
       dataCommand(
         environment,
         extensions.flatMap(({ dataCommands }) => dataCommands(environment)),

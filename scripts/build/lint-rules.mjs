@@ -11,6 +11,7 @@ const LAYERS = [
   "systems",
   "procedure",
   "worker",
+  "trading",
   "keys",
   "data",
   "deploy",

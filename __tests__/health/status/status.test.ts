@@ -17,6 +17,7 @@ import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
 import { Operator } from "../../worker/operator";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
+import { HALTED, WITHOUT_KILL_SWITCH } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 
 const NOW = new Date("2026-12-22T03:00:00Z");
@@ -88,6 +89,15 @@ const status = (
 
 test("all is well when all is, also to a token that may not see Consul's servers", () => {
   expect(status()).toMatchObject({ problems: [], unasked: [] });
+});
+
+test("a halt leads the output with its time and reason, and is a problem only while a layer is missing", () => {
+  const [complete, partial] = [HALTED, WITHOUT_KILL_SWITCH].map((trading) => status({}, { trading }));
+  expect(statusText(complete).split("\n")[0]).toBe("TRADING IS HALTED since 2026-11-26 03:00:00 UTC: bad fills");
+  expect([complete.problems, partial.problems]).toEqual([
+    [],
+    [{ what: expect.stringContaining("the kill switch"), help: "gvfx trading halt" }],
+  ]);
 });
 
 test.each<[string, PlatformStatus, RegExp, string]>([

@@ -1,5 +1,6 @@
 /** Proof of the database: the restored files are a server that recovers, starts and reads every row. */
 import { quoted } from "../../../contracts/shell";
+import { findPostgresContainer } from "../../systems/platform-postgres";
 import { RUN_LABEL, script } from "./shell";
 import { CONVEX_SQL, SERVER_SQL, TABLES_SQL } from "./fingerprint-sql";
 import type { ReplayEnd } from "./wal-replay";
@@ -90,18 +91,9 @@ docker kill --signal INT "$container" >/dev/null
 /** Prints the fingerprint of the server that runs on a node's volume: what a restored one is compared with. */
 export function liveDatabaseScript(volume: string, convexDatabase: string): string {
   return script(
-    `${serverOn(volume)}
+    `${findPostgresContainer(volume)}
 ${questions('"$container"', convexDatabase)}`,
     {},
     REMOVE_COMPLAINTS,
   );
-}
-
-/** Sets $container to that of the server that runs on a node's volume: its job has other tasks on it. */
-export function serverOn(volume: string): string {
-  return `container=$(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}' | head -n 1)
-for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do
-  if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command 'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
-done
-[ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }

@@ -17,6 +17,7 @@ import { readAlertHistory } from "../history/alerts";
 import { claimsText } from "./claims";
 import { platformStatus, type PlatformStatus } from "./status";
 import { alarmText, clusterText, jobsText, momentsText, recoveryText, verdictText } from "./text";
+import { haltText } from "./trading";
 
 /** Between two looks of `--watch`: a look takes one to two seconds. */
 const AGAIN_AFTER = Duration.seconds(5);
@@ -39,7 +40,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { told: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "check the platform's health (quorum, jobs, worker, claims, feeds, backups, recovery kit, certificates) and print a fix for each problem",
+      "check the platform's health (quorum, jobs, worker, trading halt, claims, feeds, backups, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
@@ -100,6 +101,7 @@ export function statusText(status: PlatformStatus): string {
   const { environment, at, jobs, ages, ends, problems, unasked, vaultName } = status;
   return [
     ...alarmText(status),
+    ...haltText(status.trading),
     `${environment}, ${at.toISOString().slice(0, 19).replace("T", " ")} UTC`,
     "",
     ...clusterText(status, vaultName),

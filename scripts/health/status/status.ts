@@ -8,6 +8,9 @@ import { ifCredentialed, type Connection, type CommandHints } from "../../system
 import { commandHints } from "../../systems/connect";
 import { adminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
+import { tradingAccess } from "../../trading/access";
+import { readTradingIfHalted } from "../../trading/operations";
+import type { TradingState } from "../../trading/state";
 import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackup } from "./continuous-backup";
 import { lookAtPlatform, seen } from "./look";
@@ -26,6 +29,7 @@ import {
   type Seen,
 } from "./report";
 import { platformSources } from "./sources";
+import { haltProblems } from "./trading";
 
 export interface PlatformStatus extends PlatformSeen {
   readonly environment: string;
@@ -37,6 +41,8 @@ export interface PlatformStatus extends PlatformSeen {
   readonly continuousBackup: Seen<ContinuousBackup>;
   /** A missing or stale kit is a warning, not a problem: the platform runs without one. */
   readonly kit: KitStatus;
+  /** Absent if Consul has no halt. A complete halt is no problem: the operator ordered it. */
+  readonly trading?: TradingState;
   readonly problems: readonly Problem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
@@ -49,18 +55,27 @@ export async function platformStatus(connection: Connection): Promise<PlatformSt
   const { env } = connection;
   const help = commandHints(env);
   const sources = platformSources(connection);
-  const [platform, backup, reports, ends, claims, kit] = await Promise.all([
+  const [platform, backup, reports, ends, claims, kit, trading] = await Promise.all([
     lookAtPlatform(sources),
     seen(async () => [await backupAge(env, sources.nomad(), help)]),
     seen(() => readBackupReports(sources.nomad())),
     seen(() => certificateEnds(env, nomadServers(connection), authority(connection))),
     readClaims(connection),
     readKitStatus(connection),
+    readTradingIfHalted(tradingAccess(connection)),
   ]);
   const continuousBackup =
     "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
   const feeds = await seen(() => feedsOf(connection, platform, help));
-  return assembled(env.name, platform, help, new Date(), { backup, continuousBackup, kit, feeds, ends, ...claims });
+  return assembled(env.name, platform, help, new Date(), {
+    backup,
+    continuousBackup,
+    kit,
+    trading,
+    feeds,
+    ends,
+    ...claims,
+  });
 }
 
 /** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
@@ -96,6 +111,7 @@ interface Moments extends ClaimsSeen {
   readonly backup: Seen<readonly Age[]>;
   readonly continuousBackup: Seen<ContinuousBackup>;
   readonly kit: KitStatus;
+  readonly trading?: TradingState;
   readonly feeds: Seen<readonly Age[]>;
   readonly ends: Seen<readonly End[]>;
 }
@@ -106,7 +122,7 @@ export function assembled(
   platform: PlatformSeen,
   help: CommandHints,
   at: Date,
-  { backup, continuousBackup, kit, feeds, ends, claims, ledgerError }: Moments,
+  { backup, continuousBackup, kit, trading, feeds, ends, claims, ledgerError }: Moments,
 ): PlatformStatus {
   const jobs = jobsOf(platform);
   const known = <T>(of: Seen<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
@@ -145,7 +161,9 @@ export function assembled(
     claims,
     continuousBackup,
     kit,
+    ...(trading && { trading }),
     problems: [
+      ...haltProblems(trading),
       ...platformProblems(platform, jobs, help),
       ...claimProblems(claims, help),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),

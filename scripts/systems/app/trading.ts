@@ -3,6 +3,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
+import { FALLBACK_CONFIG } from "../../../runtime/guardian/halt-record.mjs";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 
@@ -10,13 +11,15 @@ import { requestApp } from "./request";
 
 /** The app reads its store within OPS_READ_TIMEOUT_MS, 4 s. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
-/** What the app answers as its configuration when its store fails (backend/src/api/routes/agent.ts). */
-const FALLBACK_ID = "local-fallback";
 /** The states of a trade whose order may still change at the exchange. */
 const OPEN = ["placed", "partial"] as const;
 
 const agentsSchema = z.array(z.object({ id: z.string() }));
-const configSchema = z.object({ id: z.string(), kill_switch: z.boolean(), kill_switch_reason: z.string().nullish() });
+export const agentConfigSchema = z.object({
+  id: z.string(),
+  kill_switch: z.boolean(),
+  kill_switch_reason: z.string().nullish(),
+});
 const switchSchema = z.object({ enabled: z.boolean(), reason: z.string().nullish() });
 const reconcileSchema = z.object({ checked: z.number(), errors: z.number() });
 const tradesSchema = z.object({
@@ -63,9 +66,13 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
       return parseResponse(response, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
     },
     async killSwitch(): Promise<KillSwitch> {
-      const config = parseResponse(await send("GET", "/agent/config"), configSchema, "the legacy API's /agent/config");
-      if (config.id === FALLBACK_ID)
-        throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_ID}"`);
+      const config = parseResponse(
+        await send("GET", "/agent/config"),
+        agentConfigSchema,
+        "the legacy API's /agent/config",
+      );
+      if (config.id === FALLBACK_CONFIG)
+        throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_CONFIG}"`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {

@@ -1,0 +1,52 @@
+/** The kill switch's SQL on a real Postgres, with the columns of the app's tables that it uses. */
+import { BREAKER_REASON } from "../../runtime/guardian/halt-record.mjs";
+import { NoConfiguration, sqlKillSwitch, type KillSwitchAction } from "../../scripts/systems/app/kill-switch";
+import { run } from "../../scripts/systems/run";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";
+import { describeUnless } from "../systems/terraform/terraform";
+
+describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
+  const halt = { since: "2026-11-26T03:00:00.000Z", reason: "it's \\ $(bad) :x 金" };
+  const marked = { enabled: true, reason: `gvfx halt ${halt.since}: ${halt.reason}` };
+  let server: PostgresServer;
+  const query = async (input: string) => {
+    const args = ["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-p", String(server.port), "-U", "postgres"];
+    const env = { PATH: POSTGRES_PATH, PGPASSWORD: "superuser-secret" };
+    return (await run("psql", args, { input, env })).output.split("\n").filter(Boolean);
+  };
+  const apply = (action: KillSwitchAction) =>
+    sqlKillSwitch(() => ({ address: "test", query }))(action, new AbortController().signal);
+  const store = (enabled: boolean, reason: string) =>
+    query(`TRUNCATE agent_configurations;
+      INSERT INTO agent_configurations VALUES ('old', false, NULL, now() - interval '1 day'), ('new', ${enabled}, ${reason}, now())`);
+
+  beforeAll(async () => void (server = await PostgresServer.create()), 60_000);
+  afterAll(() => server.destroy());
+
+  test("a database without the table, or without a row, gets none", async () => {
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(NoConfiguration);
+    await query(`CREATE TABLE agent_configurations (id text, kill_switch boolean, kill_switch_reason text, updated_at timestamptz);
+      CREATE TABLE trades (status text, mode text, created_at timestamptz)`);
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(NoConfiguration);
+    expect(await query("SELECT count(*) FROM agent_configurations")).toEqual(["0"]);
+  });
+
+  test.each([
+    [false, "NULL", false, marked],
+    [true, `'${BREAKER_REASON}'`, false, marked],
+    [true, "'own'", false, { enabled: true, reason: "own" }],
+    [true, "NULL", false, { enabled: true, reason: null }],
+    [true, "'own'", true, marked],
+  ])("on: %s, reason %s, overwrite: %s", async (enabled, reason, overwrite, expected) => {
+    await store(enabled, reason);
+    expect(await apply({ kind: "enable", halt, overwrite })).toMatchObject(expected);
+    const afterResume = expected === marked ? { enabled: false, reason: null } : expected;
+    expect(await apply({ kind: "clear" })).toMatchObject(afterResume);
+  });
+
+  test("only recent live trades without an outcome are in flight", async () => {
+    await query(`INSERT INTO trades VALUES ('placed', 'live', now()), ('placed', 'paper', now()), ('filled', 'live', now()),
+      ('placed', 'live', now() - interval '6 minutes')`);
+    expect((await apply({ kind: "read" })).pendingOrders).toBe(1);
+  });
+});

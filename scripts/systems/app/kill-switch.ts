@@ -1,0 +1,121 @@
+/** Two clients for the app's kill switch: through its API, and directly in its database, for when no API runs. */
+import { z } from "zod";
+import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { AGENT_CONFIG_PATH } from "../../../contracts/trading";
+import { Duration } from "../../../contracts/units";
+import {
+  BREAKER_REASON,
+  FALLBACK_CONFIG,
+  formatSwitchReason,
+  KILL_SWITCH_PATH,
+  parseSwitchReason,
+  staysOn,
+  SWITCH_REASON_PREFIX,
+  type Halt,
+  type KillSwitch,
+} from "../../../runtime/guardian/halt-record.mjs";
+import { requireJson } from "../http";
+import type { SqlDatabase } from "../legacy/psql";
+import type { Side } from "../sides";
+import { requestApp } from "./request";
+import { agentConfigSchema } from "./trading";
+
+export interface KillSwitchReading extends KillSwitch {
+  /**
+   * Live orders without an outcome. The app stores a trade as "placed" before its last check of the switch, and changes
+   * that once the exchange has responded. So this includes every order that passed the switch, whoever requested it.
+   */
+  readonly pendingOrders: number;
+}
+
+export type KillSwitchAction =
+  | { readonly kind: "read" }
+  /** A switch that stays on for another reason keeps that reason, unless `overwrite` is set. */
+  | { readonly kind: "enable"; readonly halt: Halt; readonly overwrite: boolean }
+  /** Only if a halt set it. */
+  | { readonly kind: "clear" };
+
+/** @returns the stored state after the action @throws NoConfiguration, or Error if that state is unknown */
+export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchReading>;
+
+/** The app has never stored a configuration in this database. Its default is a disabled agent in paper mode. */
+export class NoConfiguration extends Error {}
+
+/** Bun gives up on the exchange after five minutes. An older "placed" trade was left by an API that crashed. */
+const ORDER_LIFETIME = Duration.minutes(5);
+/** The app reads its configuration within 4 s. */
+const TIMEOUTS = { connectTimeout: Duration.seconds(3), responseTimeout: Duration.seconds(6) };
+
+const tradesSchema = z.object({ data: z.array(z.object({ created_at: z.string() })) });
+const readingSchema = z.object({ enabled: z.boolean(), reason: z.string().nullable(), pendingOrders: z.number() });
+
+/** @param side the side that must have answered, if `address` is a gateway. @default any */
+export function apiKillSwitch(
+  address: string,
+  token: () => Promise<string | undefined>,
+  side?: Side,
+): KillSwitchClient {
+  return async (action, signal) => {
+    const options = { token: await token(), headers: { "x-ops-role": "operator", "x-actor": "gvfx" }, signal };
+    const send = async (path: string, body?: object): Promise<unknown> => {
+      const response = await requestApp(`${address}${path}`, { ...options, ...TIMEOUTS, body });
+      const result = requireJson(response, `the API at ${address}`);
+      if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
+      return result;
+    };
+    // The switch's own GET answers "off" when the database fails. This route can be told from its fallback.
+    const read = async (): Promise<KillSwitch> => {
+      const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
+      if (config.id === FALLBACK_CONFIG) throw new Error(`the API at ${address} cannot read its database`);
+      return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
+    };
+    const before = await read();
+    if (action.kind === "enable" && (action.overwrite || !staysOn(before)))
+      await send(KILL_SWITCH_PATH, { enabled: true, reason: formatSwitchReason(action.halt) });
+    if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
+    const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
+    const oldest = Date.now() - ORDER_LIFETIME.milliseconds;
+    // Last, because the list is also empty when the database fails.
+    const after = await read();
+    return { ...after, pendingOrders: data.filter(({ created_at }) => !(Date.parse(created_at) < oldest)).length };
+  };
+}
+
+/** Never creates a configuration: the data move requires the platform's database to be empty. */
+export function sqlKillSwitch(open: (signal: AbortSignal) => SqlDatabase): KillSwitchClient {
+  return async (action, signal) => {
+    const database = open(signal);
+    const [row] = await database.query(killSwitchSql(action));
+    if (row === undefined) throw new NoConfiguration(`${database.address} has no configuration of the app`);
+    return readingSchema.parse(JSON.parse(row));
+  };
+}
+
+/** One script, because each SSH connection takes up to a second. The app uses the newest row. */
+function killSwitchSql(action: KillSwitchAction): string {
+  const newest = "FROM agent_configurations ORDER BY updated_at DESC LIMIT 1";
+  const update = (values: string, condition: string): string =>
+    `UPDATE agent_configurations SET (kill_switch, kill_switch_reason) = (${values}), updated_at = greatest(now(), updated_at)
+WHERE id = (SELECT id ${newest}) AND (${condition});`;
+  const change =
+    action.kind === "enable"
+      ? update(
+          `true, ${textValue(formatSwitchReason(action.halt))}`,
+          `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${BREAKER_REASON}'`,
+        )
+      : action.kind === "clear"
+        ? update("false, NULL", `starts_with(kill_switch_reason, '${SWITCH_REASON_PREFIX}')`)
+        : "";
+  return `SET lock_timeout = '5s';
+SELECT to_regclass('agent_configurations') IS NOT NULL AS present \\gset
+\\if :present
+${change}
+SELECT json_build_object('enabled', kill_switch, 'reason', kill_switch_reason, 'pendingOrders', (
+  SELECT count(*) FROM trades WHERE status = 'placed' AND mode = 'live' AND created_at > now() - interval '${ORDER_LIFETIME.seconds} s'
+)) ${newest};
+\\endif`;
+}
+
+/** Hex, because the text passes through a shell's here-document and psql's own parser. */
+const textValue = (text: string): string =>
+  `convert_from(decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;

@@ -1,0 +1,83 @@
+/** How the operator's machine reaches both layers of a halt. Nothing here fails before it is used, so one layer never blocks the other. */
+import { listUnfinished } from "../procedure/claims";
+import { openStoredClaims } from "../procedure/open-claims";
+import { gvfxFor } from "../command/invocation";
+import { readGatewayTrading, type GatewayTrading } from "../systems/app/gateway";
+import { apiKillSwitch, sqlKillSwitch, type KillSwitchClient } from "../systems/app/kill-switch";
+import type { Connection } from "../systems/connection";
+import { connectToLegacyHost } from "../systems/legacy/connect";
+import { effectiveValues } from "../systems/legacy/variables";
+import { LEGACY } from "../systems/machines";
+import { platformDatabase } from "../systems/platform-postgres";
+import { readSecretValue } from "../systems/secrets";
+import type { Side } from "../systems/sides";
+import { consulHaltStore, type HaltStore } from "./halt-store";
+
+const API_TOKEN = "API_TOKEN";
+
+export interface Gateway {
+  readonly node: string;
+  readonly tailnetAddress: string;
+  read(): Promise<GatewayTrading>;
+}
+
+/** A database with a kill switch, and the clients that reach it, in order of preference. */
+export interface AppDatabase {
+  readonly name: string;
+  readonly clients: readonly KillSwitchClient[];
+}
+
+export interface TradingAccess {
+  readonly store: HaltStore;
+  readonly gateways: readonly Gateway[];
+  /** Before the data move, legacy and the platform each have their own. */
+  listDatabases(dataMoved: boolean): readonly AppDatabase[];
+  /** Describes the unfinished procedures during which trading must not resume. */
+  listBlockers(): Promise<readonly string[]>;
+}
+
+export function tradingAccess(connection: Connection): TradingAccess {
+  const { env } = connection;
+  const url = (name: string, address: string, port: number): string =>
+    connection.urls("the app's API", [{ name, address, port }])[0];
+  let stored: Promise<string> | undefined;
+  const storedToken = (): Promise<string> => (stored ??= readSecretValue(connection, API_TOKEN));
+  const viaGateways = (side?: Side): KillSwitchClient[] =>
+    env.nodes.map(
+      ({ name, tailnetAddress }) =>
+        async (action, signal) =>
+          apiKillSwitch(url(name, tailnetAddress, env.ports.api), storedToken, side)(action, signal),
+    );
+  const legacyToken = async (signal: AbortSignal): Promise<string | undefined> =>
+    (await effectiveValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
+  // Legacy's token usually equals the stored one. Reading its own needs SSH, which is slower.
+  const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {
+    const address = url(LEGACY, env.legacy.host.tailnetAddress, env.legacy.ports.api);
+    return apiKillSwitch(address, () => token(signal))(action, signal);
+  });
+  const { name, clients: viaSql } = restoredDatabase(connection);
+  return {
+    store: consulHaltStore(connection),
+    gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
+      node,
+      tailnetAddress,
+      read: async () => readGatewayTrading(url(node, tailnetAddress, env.ports.api)),
+    })),
+    listDatabases(dataMoved) {
+      const platform = { name, clients: [...viaGateways("nomad"), ...viaSql] };
+      if (env.legacy.retired) return [platform];
+      if (dataMoved) return [{ name, clients: [...viaGateways(), ...viaSql, ...viaLegacy] }];
+      return [platform, { name: "legacy", clients: viaLegacy }];
+    },
+    async listBlockers() {
+      const claims = await openStoredClaims(connection).all();
+      const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");
+      return listUnfinished(blocking, gvfxFor(env.name));
+    },
+  };
+}
+
+/** The platform's database without the API, which is stopped during a restore. */
+export function restoredDatabase(connection: Connection): AppDatabase {
+  return { name: "platform", clients: [sqlKillSwitch((signal) => platformDatabase(connection, signal))] };
+}

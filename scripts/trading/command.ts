@@ -1,0 +1,95 @@
+/** `gvfx trading`: stops and restarts orders. */
+import { Command, Option } from "commander";
+import { Duration } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import { declareExitCodes } from "../command/exit-codes";
+import type { CommandIo } from "../command/io";
+import { parseDuration } from "../command/options";
+import { createActionFactory, type CommandContext } from "../systems/command-context";
+import type { Connection } from "../systems/connection";
+import { tradingAccess, type TradingAccess } from "./access";
+import { haltTrading, readTrading, resumeTrading, type Timeouts } from "./operations";
+import { haltExitCode, judgeTrading, resumeExitCode, statusExitCode, type TradingState } from "./state";
+import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
+
+export interface TradingDependencies extends CommandIo {
+  /** @default the environment's */
+  readonly access?: (connection: Connection) => TradingAccess;
+  readonly timeouts?: Timeouts;
+}
+
+/** The frontend's proxy ends a request after 45 s. */
+const DEFAULT_WAIT = Duration.seconds(60);
+const NO_REASON = "no reason given";
+/** The reason becomes a metric's label and part of an alert. */
+const MAX_REASON_LENGTH = 200;
+
+/** A halt is never refused for its reason. */
+function normalizeReason(text: string): string {
+  const characters = [...text.replace(/[\s\p{Cc}]+/gu, " ").trim()];
+  return characters.slice(0, MAX_REASON_LENGTH).join("") || NO_REASON;
+}
+
+export function tradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
+  const { access = tradingAccess, timeouts } = io;
+  const run = createActionFactory(environment, io);
+  const print = ({ env, printResult }: CommandContext, state: TradingState, text: string): void =>
+    printResult({ environment: env.name, verdict: judgeTrading(state), ...state }, text);
+  const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS);
+  const add = (name: string, description: string, meanings: string): Command =>
+    declareExitCodes(command.command(name), { meanings })
+      .description(description)
+      .option("--json", "print the result as JSON", false)
+      .addHelpText("after", `${CREDENTIALS}\nExit status: ${meanings}.`);
+
+  add(
+    "halt",
+    "stop all orders that could open a position, at the gateways and by the app's kill switch",
+    "0 both layers were observed and nothing is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
+  )
+    .option("--reason <text>", "shown in status, the dashboard and the alert", normalizeReason, NO_REASON)
+    .addOption(
+      new Option("--wait <duration>", "how long to wait for orders in flight")
+        .argParser(parseDuration)
+        .default(DEFAULT_WAIT, DEFAULT_WAIT.toString()),
+    )
+    .action(
+      run(async (context, { reason, wait }: { readonly reason: string; readonly wait: Duration }) => {
+        const { connection, now, say } = context;
+        const halt = { since: now().toISOString(), reason };
+        const state = await haltTrading(access(connection), halt, { wait, say, timeouts });
+        print(context, state, formatHaltResult(state));
+        return haltExitCode(state);
+      }),
+    );
+
+  add(
+    "resume",
+    "end the halt; a kill switch that was set for another reason stays on",
+    "0 both layers pass orders, 4 one still stops them, 3 one could not be checked, 1 refused",
+  ).action(
+    run(async (context) => {
+      const state = await resumeTrading(access(context.connection), context.now(), timeouts);
+      print(context, state, formatResumeResult(state));
+      return resumeExitCode(state);
+    }),
+  );
+
+  add(
+    "status",
+    "show whether trading is halted, since when and why",
+    "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
+  ).action(
+    run(async (context) => {
+      const state = await readTrading(access(context.connection));
+      print(context, state, formatTradingStatus(state));
+      return statusExitCode(state);
+    }),
+  );
+  return command;
+}
+
+const CREDENTIALS = `
+The gateways' layer needs CONSUL_HTTP_TOKEN (the cutover operator's). The kill switch needs API_TOKEN, a token that
+reads it from the secret store, or SSH to the data node. Tokens that are not set come from a local Terraform state.
+See docs/guides/trading-halt.md.`;

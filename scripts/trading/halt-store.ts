@@ -1,0 +1,78 @@
+/** The halt's record in Consul. Every request is hedged, because the first server may be on the node that is down. */
+import { kvPaths } from "../../contracts/kv";
+import { serviceName } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { formatRecord, parseRecord, type HaltRecord } from "../../runtime/guardian/halt-record.mjs";
+import { hedge } from "../command/hedge";
+import type { Connection } from "../systems/connection";
+import { ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
+
+const HEDGE_AFTER = Duration.ms(300);
+/** Covers a leader election. */
+const UPDATE_TIMEOUT = Duration.seconds(20);
+const READ_TIMEOUT = Duration.seconds(8);
+/** A write can lose a check-and-set to the guardian, or fail during an election. */
+const UPDATE_ATTEMPTS = 3;
+
+export interface StoredHalt {
+  readonly record: HaltRecord | undefined;
+  /** The data move has passed, so legacy and the platform share one kill switch. */
+  readonly dataMoved: boolean;
+}
+
+export interface HaltStore {
+  read(): Promise<StoredHalt>;
+  /** Writes what `change` returns, by check-and-set, unless that is its argument. */
+  update(change: (record: HaltRecord | undefined) => HaltRecord | undefined): Promise<StoredHalt>;
+  /** Tailnet addresses of the gateways whose health checks pass. */
+  listHealthyGateways(): Promise<readonly string[]>;
+}
+
+export function consulHaltStore(connection: Pick<Connection, "env" | "consul">): HaltStore {
+  const { tradingHalt, evidence } = kvPaths(connection.env.nomad.namespace);
+  const server = (address: string, signal: AbortSignal): ConsulCluster => {
+    const { token, transport } = connection.consul();
+    return new ConsulCluster([address], token, { ...transport, signal });
+  };
+  const askAny = async <T>(ask: (consul: ConsulCluster) => Promise<T>): Promise<{ address: string; value: T }> => {
+    const deadline = AbortSignal.timeout(READ_TIMEOUT.milliseconds);
+    const attempts = connection.consul().addresses.map((address) => async (signal: AbortSignal) => ({
+      address,
+      value: await ask(server(address, AbortSignal.any([signal, deadline]))),
+    }));
+    return hedge(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
+      throw deadline.aborted ? new Error(`no server responded within ${READ_TIMEOUT}`) : errors[0];
+    });
+  };
+  const read = async (): Promise<{ address: string; entry: ConsulEntry | undefined; stored: StoredHalt }> => {
+    const { address, value } = await askAny((consul) =>
+      Promise.all([consul.read(tradingHalt), consul.read(`${evidence}/data-move`)]),
+    );
+    const [entry, move] = value;
+    return { address, entry, stored: { record: parseRecord(entry?.value), dataMoved: move?.value === "pass" } };
+  };
+  return {
+    read: async () => (await read()).stored,
+    async update(change) {
+      const deadline = AbortSignal.timeout(UPDATE_TIMEOUT.milliseconds);
+      for (let attempt = 1; ; attempt++) {
+        try {
+          const { address, entry, stored } = await read();
+          const record = change(stored.record);
+          if (!record || record === stored.record) return stored;
+          if (await server(address, deadline).write(tradingHalt, formatRecord(record), entry))
+            return { ...stored, record };
+          throw new Error(`another client keeps changing ${tradingHalt}`);
+        } catch (error) {
+          if (attempt === UPDATE_ATTEMPTS || deadline.aborted) throw error;
+        }
+      }
+    },
+    async listHealthyGateways() {
+      const { value } = await askAny((consul) =>
+        consul.serviceInstances(serviceName("api"), "the gateways' health", { passing: true }),
+      );
+      return value.map(({ Service, Node }) => Service.Address || Node.Address);
+    },
+  };
+}

@@ -1,0 +1,54 @@
+/** Reads and sets each layer of a halt. A failure becomes part of the returned state. */
+import { Duration } from "../../contracts/units";
+import { errorMessage } from "../command/format";
+import { hedge } from "../command/hedge";
+import { NoConfiguration, type KillSwitchAction } from "../systems/app/kill-switch";
+import { Unreachable } from "../systems/http";
+import type { AppDatabase, Gateway } from "./access";
+import type { HaltStore } from "./halt-store";
+import type { GatewayState, KillSwitchState } from "./state";
+
+/** With five clients, the last one starts after two seconds. */
+const HEDGE_AFTER = Duration.ms(500);
+/** SSH gives up on a node that is down before that. */
+const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
+
+export const firstLine = (error: unknown): string => errorMessage(error).split("\n")[0];
+
+export async function readGateway(store: HaltStore, gateway: Gateway): Promise<GatewayState> {
+  const { node, tailnetAddress } = gateway;
+  try {
+    const { trading, inFlight } = await gateway.read();
+    return { node, state: trading, inFlight };
+  } catch (error) {
+    // Unreachable from this machine is not enough: users may still reach it.
+    const healthy = error instanceof Unreachable ? await store.listHealthyGateways().catch(() => undefined) : undefined;
+    const isDown = healthy !== undefined && !healthy.includes(tailnetAddress);
+    return { node, state: isDown ? "down" : "unknown", inFlight: 0, error: firstLine(error) };
+  }
+}
+
+export async function applyToKillSwitch(
+  { name: database, clients }: AppDatabase,
+  action: KillSwitchAction,
+): Promise<KillSwitchState> {
+  const deadline = AbortSignal.timeout(KILL_SWITCH_TIMEOUT.milliseconds);
+  const attempts = clients.map(
+    (client) => (signal: AbortSignal) => client(action, AbortSignal.any([signal, deadline])),
+  );
+  try {
+    const { enabled, reason, pendingOrders } = await hedge(attempts, HEDGE_AFTER.milliseconds);
+    return { database, state: enabled ? "on" : "off", reason, inFlight: pendingOrders };
+  } catch (failure) {
+    const errors: unknown[] = (failure as AggregateError).errors;
+    if (errors.some((error) => error instanceof NoConfiguration))
+      return { database, state: "unused", reason: null, inFlight: 0 };
+    return {
+      database,
+      state: "unknown",
+      reason: null,
+      inFlight: 0,
+      error: [...new Set(errors.map(firstLine))].join("; "),
+    };
+  }
+}

@@ -1,0 +1,170 @@
+/** Halts, resumes and reads trading. Each returns what it observed afterwards, and is safe to repeat. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Duration } from "../../contracts/units";
+import { findHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record.mjs";
+import { UserError } from "../command/errors";
+import { pollUntil } from "../command/poll";
+import type { AppDatabase, Gateway, TradingAccess } from "./access";
+import type { StoredHalt } from "./halt-store";
+import { applyToKillSwitch, firstLine, readGateway } from "./layers";
+import type { GatewayState, KillSwitchState, TradingState } from "./state";
+
+export interface Timeouts {
+  /** How long the kill switch waits for Consul's record, which names an earlier halt. */
+  readonly consulHeadStart: Duration;
+  /** A gateway follows Consul within a second, and Consul notices a lost node within about ten. */
+  readonly gateway: Duration;
+}
+
+const TIMEOUTS: Timeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
+const POLL_MS = 250;
+
+export interface HaltOptions {
+  /** How long to wait for orders in flight. */
+  readonly wait: Duration;
+  /** Gets a line as soon as a part of the halt is in effect. */
+  readonly say: (line: string) => void;
+  readonly timeouts?: Timeouts;
+}
+
+type ConsulResult = StoredHalt | { readonly error: string };
+
+const settle = (request: Promise<StoredHalt>): Promise<ConsulResult> =>
+  request.catch((error: unknown) => ({ error: firstLine(error) }));
+
+function toState(
+  consul: ConsulResult,
+  gateways: readonly GatewayState[],
+  killSwitches: readonly KillSwitchState[],
+): TradingState {
+  const record = "error" in consul ? undefined : consul.record;
+  const reasons = killSwitches.map(({ reason }) => reason);
+  return {
+    halt: findHalt(record, reasons),
+    consul:
+      "error" in consul ? { state: "unknown", ...consul } : { state: record?.state === "halted" ? "halted" : "open" },
+    gateways,
+    killSwitches,
+  };
+}
+
+/** @param known Consul's record, if the caller has read it */
+export async function readTrading(access: TradingAccess, known?: ConsulResult): Promise<TradingState> {
+  const consul = known ?? (await settle(access.store.read()));
+  const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
+  const [gateways, killSwitches] = await Promise.all([
+    Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway))),
+    Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "read" }))),
+  ]);
+  return toState(consul, gateways, killSwitches);
+}
+
+/** Like {@link readTrading}, but returns undefined without further requests if Consul has no halt. */
+export async function readTradingIfHalted(access: TradingAccess): Promise<TradingState | undefined> {
+  const consul = await settle(access.store.read());
+  return "error" in consul || consul.record?.state === "halted" ? readTrading(access, consul) : undefined;
+}
+
+/** Sets both layers at once. An earlier halt keeps its time and reason. */
+export async function haltTrading(access: TradingAccess, halt: Halt, options: HaltOptions): Promise<TradingState> {
+  const storing = settle(
+    access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...halt })),
+  );
+  const observeGateways = async (): Promise<GatewayState[]> => {
+    // Without Consul a gateway cannot change, but it may be halted already.
+    if ("error" in (await storing))
+      return Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
+    return Promise.all(access.gateways.map((gateway) => drainGateway(access, gateway, options)));
+  };
+  const enableKillSwitches = async (): Promise<KillSwitchState[]> => {
+    const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
+    const early = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
+    const stored = early && "record" in early ? early : undefined;
+    const current = findHalt(stored?.record, []) ?? halt;
+    const enable = async (database: AppDatabase): Promise<KillSwitchState> => {
+      const state = await drainDatabase(database, current, options);
+      // Without Consul, the switch's reason is the only record from which the guardian can complete the halt.
+      const unrecorded = state.state === "on" && !parseSwitchReason(state.reason) && "error" in (await storing);
+      return unrecorded ? applyToKillSwitch(database, { kind: "enable", halt: current, overwrite: true }) : state;
+    };
+    const states = await Promise.all(access.listDatabases(stored?.dataMoved ?? false).map(enable));
+    // If Consul was slow, it shows only now that legacy shares the database, so that its stopped API is no missing layer.
+    const late = await storing;
+    const enabled = states.find(({ state }) => state === "on");
+    return "dataMoved" in late && late.dataMoved && enabled ? [enabled] : states;
+  };
+  const [gateways, killSwitches] = await Promise.all([observeGateways(), enableKillSwitches()]);
+  return toState(await storing, gateways, killSwitches);
+}
+
+function awaitGateway(
+  { store }: TradingAccess,
+  gateway: Gateway,
+  wanted: "halted" | "open",
+  timeouts = TIMEOUTS,
+): Promise<GatewayState> {
+  return pollUntil(
+    () => readGateway(store, gateway),
+    ({ state }) => state === wanted || state === "down",
+    { ms: timeouts.gateway.milliseconds, everyMs: POLL_MS },
+  );
+}
+
+async function drainGateway(access: TradingAccess, gateway: Gateway, options: HaltOptions): Promise<GatewayState> {
+  const first = await awaitGateway(access, gateway, "halted", options.timeouts);
+  if (first.state === "halted") options.say(`The gateway on ${gateway.node} refuses orders.`);
+  return awaitOrders(first, () => readGateway(access.store, gateway), options);
+}
+
+async function drainDatabase(database: AppDatabase, halt: Halt, options: HaltOptions): Promise<KillSwitchState> {
+  // Enabled at each check: an order in flight can trip the circuit breaker, which replaces the reason.
+  const enable = (): Promise<KillSwitchState> =>
+    applyToKillSwitch(database, { kind: "enable", halt, overwrite: false });
+  const first = await enable();
+  if (first.state === "on") options.say(`The kill switch is on in the ${database.name} database.`);
+  return awaitOrders(first, enable, options);
+}
+
+async function awaitOrders<State extends { readonly inFlight: number }>(
+  first: State,
+  read: () => Promise<State>,
+  { wait, say }: HaltOptions,
+): Promise<State> {
+  if (first.inFlight === 0) return first;
+  say(`Waiting up to ${wait} for what is in flight.`);
+  return pollUntil(read, ({ inFlight }) => inFlight === 0, { ms: wait.milliseconds, everyMs: POLL_MS });
+}
+
+/**
+ * Ends the halt in Consul first: in the other order, the guardian would turn the kill switch on again.
+ * @throws UserError if nothing was changed
+ */
+export async function resumeTrading(access: TradingAccess, now: Date, timeouts?: Timeouts): Promise<TradingState> {
+  const refuse = (error: unknown): never => {
+    throw new UserError(
+      `Trading was not resumed, because Consul cannot be used: ${firstLine(error)}. The gateways keep their state without it.\n` +
+        "Fix: restore access to Consul, and repeat this command",
+    );
+  };
+  const [blockers, before] = await Promise.all([access.listBlockers(), access.store.read()]).catch(refuse);
+  if (blockers.length > 0)
+    throw new UserError(
+      `Trading was not resumed, because orders would be placed on incomplete data.\nFix: ${blockers.join("; ")}`,
+    );
+  const databases = access.listDatabases(before.dataMoved);
+  const seen = await Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "read" })));
+  const reasons = seen.map(({ reason }) => reason);
+  const stored = await access.store
+    .update((record) => {
+      const halt = findHalt(record, reasons);
+      // Later than every halt that was seen, even if another machine's clock is ahead.
+      const times = [now.toISOString(), halt?.since, ...reasons.map((reason) => findHalt(undefined, [reason])?.since)];
+      return halt ? { state: "resumed", ...halt, resumedAt: times.filter(Boolean).sort().at(-1)! } : record;
+    })
+    .catch(refuse);
+  const [gateways, killSwitches] = await Promise.all([
+    Promise.all(access.gateways.map((gateway) => awaitGateway(access, gateway, "open", timeouts))),
+    Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "clear" }))),
+  ]);
+  return toState(stored, gateways, killSwitches);
+}

@@ -1,0 +1,111 @@
+/** Formats the state of a halt. */
+import { parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record.mjs";
+import { formatTable, pluralize } from "../command/format";
+import {
+  hasOrdersInFlight,
+  judgeGateways,
+  judgeKillSwitches,
+  judgeTrading,
+  type GatewayState,
+  type KillSwitchState,
+  type TradingState,
+} from "./state";
+
+const CLOSE_POSITIONS = "Open positions stay open. Close them in the app or at the exchange.";
+
+function formatHalt({ since, reason }: Halt): string {
+  return `since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`;
+}
+
+export function formatHeadline(state: TradingState): string {
+  const detail = state.halt ? ` ${formatHalt(state.halt)}` : ".";
+  return {
+    halted: `TRADING IS HALTED${detail}`,
+    partial: `TRADING IS PARTLY HALTED${detail}`,
+    open: "Trading is not halted.",
+    unknown: "Whether trading is halted could not be checked.",
+  }[judgeTrading(state)];
+}
+
+/** Names the layers that were not seen to stop orders. */
+export function listMissingLayers(state: TradingState): string[] {
+  return [
+    ...(judgeGateways(state) === "halted" ? [] : ["the gateway"]),
+    ...(judgeKillSwitches(state) === "halted" ? [] : ["the kill switch"]),
+  ];
+}
+
+function formatGateway({ state, inFlight, error }: GatewayState): string {
+  return {
+    halted: `refuses orders${inFlight > 0 ? `; ${pluralize(inFlight, "request")} in flight` : ""}`,
+    open: "passes orders",
+    down: "down; it follows Consul when it returns",
+    unknown: `not checked: ${error}`,
+  }[state];
+}
+
+function formatKillSwitch({ state, reason, inFlight, error }: KillSwitchState): string {
+  const cause = parseSwitchReason(reason) ? "" : ` (${reason ?? "no reason given"})`;
+  return {
+    on: `on${cause}${inFlight > 0 ? `; ${pluralize(inFlight, "order")} in flight` : ""}`,
+    off: "off",
+    unused: "none: the app has no configuration there",
+    unknown: `not checked: ${error}`,
+  }[state];
+}
+
+function formatReport(state: TradingState, advice: readonly string[], headline = formatHeadline(state)): string {
+  const { consul, gateways, killSwitches } = state;
+  const rows = [
+    ...(consul.error ? [["Consul", `not checked: ${consul.error}`]] : []),
+    ...gateways.map((gateway) => [`gateway on ${gateway.node}`, formatGateway(gateway)]),
+    ...killSwitches.map((killSwitch) => [`${killSwitch.database} kill switch`, formatKillSwitch(killSwitch)]),
+  ];
+  return [headline, ...formatTable(rows), ...advice].join("\n");
+}
+
+function adviseOnPartialHalt(state: TradingState): string[] {
+  return [
+    `Not confirmed: ${listMissingLayers(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
+    "Fix: repeat `gvfx trading halt` until it exits with 0. To be certain now, disable the API key at the exchange.",
+  ];
+}
+
+/** For a kill switch that is on although no halt is in force. */
+function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
+  const enabled = killSwitches.filter(({ state }) => state === "on");
+  return enabled.length > 0 && enabled.every(({ reason }) => !parseSwitchReason(reason))
+    ? [
+        "The kill switch was not set by a halt, so a resume leaves it on.",
+        "Fix: turn it off in the app when it is safe to trade",
+      ]
+    : ["Not every part was seen to pass orders.", "Fix: gvfx trading resume"];
+}
+
+export function formatHaltResult(state: TradingState): string {
+  const verdict = judgeTrading(state);
+  if (verdict === "partial") return formatReport(state, [...adviseOnPartialHalt(state), CLOSE_POSITIONS]);
+  if (verdict !== "halted")
+    return formatReport(
+      state,
+      ["Fix: disable the API key at the exchange, and close the positions there."],
+      "TRADING IS NOT HALTED: neither layer could be set.",
+    );
+  const orders = hasOrdersInFlight(state)
+    ? [
+        "What was in flight before the halt has not finished, and may still reach the exchange.",
+        "Fix: check the exchange's orders, and repeat this command",
+      ]
+    : ["No order is in flight."];
+  return formatReport(state, [...orders, CLOSE_POSITIONS, "To resume: gvfx trading resume"]);
+}
+
+export function formatResumeResult(state: TradingState): string {
+  return formatReport(state, judgeTrading(state) === "open" ? [] : adviseOnKillSwitch(state));
+}
+
+export function formatTradingStatus(state: TradingState): string {
+  if (judgeTrading(state) !== "partial") return formatReport(state, []);
+  const ordered = state.halt !== undefined || judgeGateways(state) === "halted";
+  return formatReport(state, ordered ? adviseOnPartialHalt(state) : adviseOnKillSwitch(state));
+}
