@@ -2,6 +2,7 @@
 import { claimOrConfirm } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
+import { WITHOUT_GATEWAYS, WITHOUT_KILL_SWITCH } from "../../trading/observed";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
 jest.mock("../../../scripts/procedure/open-claims");
@@ -63,6 +64,31 @@ test("after a restore to another node, the data plane can be deployed, and the a
   await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("deploy data-plane");
   await (await claimsIn(kv).takeForDeploy(["data-plane"])).release();
   expect(stored()).toMatchObject([{ kind: "restore" }]);
+});
+
+test("--start halts trading after the data plane is up, and before the API starts", async () => {
+  await setUp();
+  await restore(...IN_PLACE);
+  nodes.told.length = 0;
+  expect(await restore("--start")).toBe(0);
+  expect(nodes.told.slice(2)).toEqual(["start gvfx-convex", "halt trading", "start gvfx-api", "start gvfx-worker"]);
+  nodes.told.length = 0;
+  expect([await restore("--start"), nodes.told.includes("halt trading")]).toEqual([0, false]);
+});
+
+test.each([
+  ["the kill switch", WITHOUT_KILL_SWITCH, 1],
+  ["the gateways", WITHOUT_GATEWAYS, 0],
+])("without %s, neither --start nor a deploy starts the API", async (_name, halt, statusWithYes) => {
+  await setUp();
+  await restore(...IN_PLACE);
+  nodes.halt = halt;
+  expect([await restore("--start"), nodes.stopped.has("gvfx-api")]).toEqual([1, true]);
+  await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("a restore in place");
+  expect([await restore("--start", "--yes"), nodes.stopped.has("gvfx-api")]).toEqual([
+    statusWithYes,
+    statusWithYes !== 0,
+  ]);
 });
 
 test("without Consul, --confirm or --yes lets a restore run to its end", async () => {

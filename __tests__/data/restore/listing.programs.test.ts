@@ -10,6 +10,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
 import { parsed } from "../../command/parsed";
+import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 import { HAS_RESTIC } from "./backup-fixture";
 import { manifest } from "./facts";
@@ -75,6 +76,7 @@ jest.setTimeout(120_000);
     const contacted: string[] = [];
     const access: RestoreAccess = {
       images: UNPINNED_IMAGES,
+      haltTrading: async () => HALTED,
       references: ["restic"],
       machine(name) {
         contacted.push(name);

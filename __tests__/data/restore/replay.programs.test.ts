@@ -27,6 +27,7 @@ import type { RestoreReport } from "../../../scripts/data/restore/report";
 import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
 import { parseReplayEnd, scanWalScript, type ReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { parsed } from "../../command/parsed";
+import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 import { HAS_RESTIC, makeBackup, POSTGRES_BIN, storeSnapshot, type RunningServer } from "./backup-fixture";
 
@@ -105,6 +106,7 @@ async function restore(...args: string[]): Promise<{ code: unknown; report: Rest
     repository: async () => ({ image: "restic", key: KEY, place: { kind: "local", volumesRoot: at("server-2") } }),
     objectstore: async () => ({ rootUser: "root", rootPassword: "password" }),
     jobs: () => ({ facts: async () => [], stop: async () => {}, start: async () => {}, stopBackups: async () => [] }),
+    haltTrading: async () => HALTED,
     sshVariables: variables(),
   };
   const [output, errors]: string[][] = [[], []];

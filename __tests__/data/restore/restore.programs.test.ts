@@ -24,6 +24,7 @@ import type { RestoreAccess } from "../../../scripts/data/restore/restore-access
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreReport } from "../../../scripts/data/restore/report";
 import { HAS_RESTIC, makeBackup, POSTGRES_BIN, type Backup } from "./backup-fixture";
+import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 
 const missing = !POSTGRES_BIN ? " (skipped: no Postgres server here)" : !HAS_RESTIC ? " (skipped: no restic here)" : "";
@@ -70,6 +71,7 @@ const root = (node: string): string => join(folder, node);
     running = [];
     access = {
       images: UNPINNED_IMAGES,
+      haltTrading: async () => HALTED,
       references: ["restic", "postgres", "minio", "mc"],
       machine: (name) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: HOST_KEY }),
       repository: async (from) => ({

@@ -15,7 +15,9 @@ import type { RestoreAccess } from "../../../scripts/data/restore/restore-access
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import { markProvenScript } from "../../../scripts/data/restore/swap";
 import { RESTORED_VOLUMES } from "../../../scripts/data/restore/types";
+import type { TradingState } from "../../../scripts/trading/state";
 import { manifest, POINT } from "./facts";
+import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 
 /** There is none here, and a restore goes on without one. */
@@ -35,6 +37,8 @@ export interface TwoNodes {
   restores(scene: string, args: readonly string[]): Promise<void>;
   /** What Nomad was told, in turn. */
   readonly told: string[];
+  /** What a trading halt observes. */
+  halt: TradingState;
   /** Jobs that are stopped. */
   readonly stopped: Set<string>;
   /** Runs a script on server-1. */
@@ -88,6 +92,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
       start: async (id) => (stopped.delete(id), void told.push(`start ${id}`)),
       stopBackups: async () => [],
     }),
+    haltTrading: async () => (told.push("halt trading"), nodes.halt),
     sshVariables: { PATH: `${join(folder, "programs")}:${process.env.PATH}`, DOCKER_DOUBLE: join(folder, "engine") },
   };
   const at = (...path: string[]): string => join(folder, "server-1", ...path);
@@ -111,6 +116,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
     at,
     put,
     told,
+    halt: HALTED,
     stopped,
     sh,
     async prove() {

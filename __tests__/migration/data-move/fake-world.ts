@@ -1,4 +1,5 @@
 /** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
+import type { Halt } from "../../../runtime/guardian/halt-record.mjs";
 import { createHash } from "node:crypto";
 import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { setsKey } from "../../../scripts/migration/data-move/env-file";
@@ -53,6 +54,8 @@ export interface State {
   source: ConvexState;
   target: ConvexState;
   killSwitch: KillSwitch;
+  /** The operator's, as Consul has it. */
+  halt?: Halt;
   openOrders: number;
   evidence: Evidence;
   /** Who has Consul's lock. */
@@ -211,6 +214,7 @@ export class FakeWorld implements World {
     this.keys = this.mortal("keys", {
       unwritable: async () => this.faults.unwritableKeys ?? [],
       owners: async () => ({ ...state.owners }),
+      halt: async () => state.halt,
       evidence: async () => ({ ...state.evidence }),
       setEvidence: async (evidence) => void (state.evidence = { ...evidence }),
       hold: (move) => claimsIn(this.mortal("consul", consul), "anna@laptop-a").take("data-move", move),

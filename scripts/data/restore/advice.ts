@@ -11,9 +11,8 @@ export function beforeTrading(environment: string, gvfx: string): string[] {
       `Kill switches are restored too: one set after the restore point is off again. ` +
       `Later orders exist only at the exchange`,
     ELSEWHERE,
-    `to prevent trading when the app starts, set the owner in Consul to nobody, set every kill switch, and ` +
-      `reconcile with the exchange: docs/runbooks/resume-trading.md`,
-    `to start the app of "${environment}": ${gvfx} data restore --start`,
+    `to halt trading and then start the app of "${environment}": ${gvfx} data restore --start`,
+    "reconcile with the exchange before you resume: docs/runbooks/resume-trading.md",
   ];
 }
 

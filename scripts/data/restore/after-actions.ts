@@ -11,6 +11,7 @@ import type { ActionContext } from "./command";
 import { beforeTrading } from "./advice";
 import { CONSISTENT, RESTORE } from "./procedure";
 import { DATA_JOBS, downtimeOf, startInTiers, stopInTiers, stopTime, type DataJobs } from "./jobs";
+import { requireHalted } from "./halt";
 import { halfDoneScript } from "./node-facts";
 import { ofOwner, type RestoreRun } from "./owner";
 import { discardScript, idleScript, stampOf, undoCheckScript, undoScript } from "./swap";
@@ -152,7 +153,7 @@ function defineStart({ env }: ActionContext, jobs: DataJobs, ids: readonly strin
   };
 }
 
-/** Starts the data plane, and then those of the app's jobs that are stopped. */
+/** Starts the data plane, halts trading, and then starts those of the app's jobs that are stopped. */
 export async function startAction(context: ActionContext): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = onDataNode(context);
@@ -172,20 +173,38 @@ export async function startAction(context: ActionContext): Promise<number> {
         `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
     );
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
-  const ids = [...DATA_JOBS, ...APP_JOBS.filter((id) => stopped.includes(id))];
+  const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
+  const ids = [...DATA_JOBS, ...appJobs];
+  // Also for an API that is not registered: after a total loss, the next deploy starts it.
+  const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
+  let halted = false;
+  const halt: Step = {
+    id: "halt-trading",
+    title: "halt trading",
+    async run() {
+      requireHalted(await access.haltTrading(context.now()), context.yes === true, gvfx);
+      halted = true;
+    },
+  };
   const procedure: Procedure = {
     // Without the node's mutex, the claim must exclude a running restore, which would stop what this starts.
     claim: () => claimOrConfirm(context, "restore", RESTORE, false),
     beforeStep: async () => context.changing(),
-    steps: [defineStart(context, jobs, ids)],
+    steps: [
+      { ...defineStart(context, jobs, DATA_JOBS), id: "start-data-plane" },
+      ...(halts ? [halt] : []),
+      ...(appJobs.length > 0 ? [defineStart(context, jobs, appJobs)] : []),
+    ],
     endState(failed) {
       if (!failed) return { state: "done" };
-      // The operator has asked for the app to run, and a deploy may be what fixes it.
-      return stopped.length > 0 ? { state: "half-done", deployable: ["data-plane", "app"] } : { state: "unchanged" };
+      if (stopped.length === 0) return { state: "unchanged" };
+      // A deploy may be what fixes the app, but it starts the API, so the halt must be in place.
+      return halts && !halted ? CONSISTENT : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };
   await runProcedure(procedure, { reporter: createBarReporter(context.progress) });
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
+  if (halts) write(`Trading is halted. Reconcile with the exchange, and then resume: ${gvfx} trading resume`);
   return 0;
 }
 

@@ -111,12 +111,10 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         ).conflicts(["beside", "inPlace", "rehearse"]),
       )
       .addOption(
-        new Option("--start", "start the registered data-plane jobs, then the stopped app jobs").conflicts([
-          "beside",
-          "inPlace",
-          "rehearse",
-          "undo",
-        ]),
+        new Option(
+          "--start",
+          "start the registered data-plane jobs, halt trading, then start the stopped app jobs",
+        ).conflicts(["beside", "inPlace", "rehearse", "undo"]),
       )
       .addOption(
         new Option(
@@ -130,7 +128,11 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           "take over the node's lock from this dead run, which the refusal names",
         ).conflicts("start"),
       )
-      .option("-y, --yes", "continue even if the claims cannot be read; --confirm implies it", false)
+      .option(
+        "-y, --yes",
+        "continue even if the claims cannot be read or the gateways cannot be halted; --confirm implies it",
+        false,
+      )
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",

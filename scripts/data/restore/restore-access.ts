@@ -11,6 +11,8 @@ import type { Variables } from "../../command/io";
 import { readImageLock } from "../../../environments/files";
 import { lockFileOf } from "../../systems/image-lock";
 import { gvfxFor } from "../../command/invocation";
+import type { TradingState } from "../../trading/state";
+import { haltRestoredApp } from "./halt";
 import { NomadDataJobs, type DataJobs } from "./jobs";
 import type { Repository } from "./repository";
 import type { RepositorySource } from "./types";
@@ -28,6 +30,8 @@ export interface RestoreAccess {
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** @throws Error when there is no token for Nomad */
   jobs(): DataJobs;
+  /** Sets both layers of a trading halt, without the API. */
+  haltTrading(now: Date): Promise<TradingState>;
   /** Environment of the ssh program: no credential is in it. */
   readonly sshVariables: Variables;
 }
@@ -71,6 +75,7 @@ export function restoreAccess(connection: Connection): RestoreAccess {
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
     jobs: () => new NomadDataJobs(connection.nomad("operator"), gvfxFor(env.name)),
+    haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(withoutCredentials(connection.variables)).filter(
         ([name]) => !SECRETS.some(({ field }) => field === name),

@@ -1,4 +1,5 @@
 /** What a data move sees and changes: interfaces to the real machines (world/), or to memory in tests. */
+import type { Halt } from "../../../runtime/guardian/halt-record.mjs";
 import type { HeldClaim } from "../../procedure/claims";
 import type { Side } from "../../systems/sides";
 import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
@@ -61,6 +62,8 @@ export interface Evidence {
 /** The cutover's keys in Consul. */
 export interface Keys {
   owners(): Promise<Owners>;
+  /** The operator's trading halt, if one is in force. */
+  halt(): Promise<Halt | undefined>;
   /** Of the gate data-move. */
   evidence(): Promise<Evidence>;
   /** The keys of the evidence that the token may not write. Changes nothing. */

@@ -1,4 +1,5 @@
 /** Stops the writers in an order that leaves nothing half done: trading, open orders, worker, API. */
+import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record.mjs";
 import { pollUntil } from "../../../command/poll";
 import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
@@ -64,9 +65,13 @@ export const haltTrading: Step<"halt-trading"> = {
   title: "Enable every agent's kill switch",
   phase: "freeze",
   async run({ world: { api }, fact, move }) {
-    for (const agent of fact("note-trading").agents)
-      await api.setKillSwitch(agent, { enabled: true, reason: reasonOf(move) });
-    if (fact("note-trading").killSwitch && !(await api.killSwitch()).enabled)
+    const { agents, killSwitch } = fact("note-trading");
+    if (!killSwitch) return {};
+    const now = await api.killSwitch();
+    // `gvfx trading halt` keeps its reason throughout the move.
+    const reason = now.enabled && parseSwitchReason(now.reason) ? now.reason : reasonOf(move);
+    for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
+    if (!(await api.killSwitch()).enabled)
       throw new Error(
         "the API accepted the kill switch, but its stored configuration shows that it is off. Fix: check the API's log on the legacy host, and retry",
       );
@@ -85,7 +90,14 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
   // Thrown in the platform's Convex after the thaw: legacy's own knows nothing of it.
   const emergency = stopSince();
   await untilHealthy(world, signal);
-  const now = await world.api.killSwitch();
+  const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
+  // One that was ordered during the move is only in Consul. An earlier switch with another reason is restored below.
+  if (halt && (!now.enabled || (now.reason === reasonOf(move) && !noted.killSwitch.enabled && !emergency))) {
+    for (const agent of noted.agents)
+      await world.api.setKillSwitch(agent, { enabled: true, reason: formatSwitchReason(halt) });
+    say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
+    return;
+  }
   if (now.enabled && now.reason !== reasonOf(move)) {
     if (!noted.killSwitch.enabled || now.reason !== noted.killSwitch.reason)
       say(

@@ -1,5 +1,6 @@
-/** The cutover's keys in Consul: who trades, where users land, and the evidence of this gate. */
+/** The cutover's keys in Consul: who runs the worker, where users land, the trading halt, and the evidence of this gate. */
 import type { KvPaths } from "../../../../contracts/kv";
+import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record.mjs";
 import { ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-rights";
@@ -12,7 +13,7 @@ export const GATE = "data-move";
 export function consulKeys(
   addresses: readonly string[],
   token: string,
-  paths: Pick<KvPaths, "workerOwner" | "traffic" | "evidence">,
+  paths: Pick<KvPaths, "workerOwner" | "traffic" | "tradingHalt" | "evidence">,
   transport: TransportOptions = {},
 ): Omit<Keys, "hold" | "end"> {
   const [verdictKey, recordKey] = [`${paths.evidence}/${GATE}`, `${paths.evidence}/${GATE}.record`];
@@ -23,6 +24,7 @@ export function consulKeys(
       const [worker, traffic] = await Promise.all([read(paths.workerOwner), read(paths.traffic)]);
       return { worker, traffic };
     },
+    halt: async () => findHalt(parseRecord(await read(paths.tradingHalt)), []),
     async evidence(): Promise<Evidence> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };

@@ -1,0 +1,35 @@
+/** Halts trading before an API starts on restored data, whose kill switch and orders are those of the recovery point. */
+import { Duration } from "../../../contracts/units";
+import { UserError } from "../../command/errors";
+import type { Connection } from "../../systems/connection";
+import { restoredDatabase, tradingAccess } from "../../trading/access";
+import { haltTrading } from "../../trading/operations";
+import { judgeGateways, type TradingState } from "../../trading/state";
+
+const REASON = "restored from a backup; reconcile with the exchange";
+
+/** No API runs, so a "placed" trade in the restored data is not in flight. */
+export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingState> {
+  const access = { ...tradingAccess(connection), listDatabases: () => [restoredDatabase(connection)] };
+  const options = { wait: Duration.seconds(0), say: () => undefined };
+  return haltTrading(access, { since: now.toISOString(), reason: REASON }, options);
+}
+
+/**
+ * @param withoutGateways the operator accepts the kill switch alone, as when Consul is down
+ * @throws UserError unless both layers are set
+ */
+export function requireHalted(state: TradingState, withoutGateways: boolean, gvfx: string): void {
+  const open = state.killSwitches.find(({ state: value }) => value !== "on" && value !== "unused");
+  if (open)
+    throw new UserError(
+      `the kill switch could not be set in the restored database (${open.error ?? "it is still off"}). ` +
+        `The API was not started, because it could trade before you have reconciled.\nFix: ${gvfx} why gvfx-postgres, then repeat this command`,
+    );
+  if (withoutGateways || judgeGateways(state) === "halted") return;
+  const reasons = [state.consul, ...state.gateways].flatMap(({ error }) => error ?? []);
+  throw new UserError(
+    `the gateways were not seen to refuse orders (${reasons.join("; ") || "they still pass them"}). The API was not started.\n` +
+      `Fix: check ${gvfx} trading status, then repeat this command; or add --yes to rely on the kill switch, which is set`,
+  );
+}
