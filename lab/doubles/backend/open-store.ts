@@ -3,10 +3,12 @@ import { openPostgres } from "../convex/store/postgres";
 import { MarketStore } from "./market-store";
 import type { BackendSettings } from "./settings";
 import { ConvexStore, type Store } from "./store";
+import { TradingStore } from "./trading-store";
 
 export function openStore({ convexUrl, postgres, inPostgres }: BackendSettings): Store {
   const convex = new ConvexStore(convexUrl);
-  if (!inPostgres.marketData) return convex;
-  const { url, connections } = postgres;
-  return new MarketStore(convex, openPostgres({ url, maxConnections: connections, tls: false }).reads);
+  if (!inPostgres.marketData && !inPostgres.trading) return convex;
+  const sql = openPostgres({ url: postgres.url, maxConnections: postgres.connections, tls: false }).reads;
+  const store = inPostgres.marketData ? new MarketStore(convex, sql) : convex;
+  return inPostgres.trading ? new TradingStore(store, sql) : store;
 }

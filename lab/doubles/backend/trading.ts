@@ -34,6 +34,7 @@ export function defaultConfig(pairs: readonly string[]): Omit<AgentConfig, "id">
 }
 
 const CONFIGS = "agent_configurations";
+const BLOCKED = "Kill switch enabled. Execution blocked.";
 
 /** The newest configuration; one is written when there is none. */
 export async function agentConfig(store: Store, pairs: readonly string[]): Promise<AgentConfig> {
@@ -75,7 +76,7 @@ export async function executeTrade(
   config: AgentConfig,
   request: TradeRequest,
 ): Promise<Executed> {
-  if (config.kill_switch) throw new Error("Kill switch enabled. Execution blocked.");
+  if (config.kill_switch) throw new Error(BLOCKED);
   if (!config.allowed_instruments.includes(request.pair)) throw new Error(`Instrument ${request.pair} is not allowed.`);
   const { pair, side, quantity, kind } = request;
   const client_order_id = clientOrderId(request.prefix);
@@ -90,6 +91,11 @@ export async function executeTrade(
     mode: config.mode,
     client_order_id,
   });
+  // As in the app, the last check of the switch follows the insert. Closing a position ignores the switch.
+  if (kind === "entry" && (await agentConfig(store, config.allowed_instruments)).kill_switch) {
+    await update(store, "trades", [eq("id", trade.id)], { status: "rejected" });
+    throw new Error(BLOCKED);
+  }
   const execution = await insert(store, "trade_executions", {
     trade_id: trade.id,
     execution_kind: kind,

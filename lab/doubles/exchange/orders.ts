@@ -13,6 +13,8 @@ export interface Order {
   readonly positionSide: string;
   readonly type: string;
   readonly quantity: number;
+  /** It can only close a position. */
+  readonly reduceOnly: boolean;
   readonly price: number;
   status: "FILLED" | "CANCELLED";
   readonly receivedAt: string;
@@ -70,7 +72,8 @@ export class Orders {
   }
 
   private place({ params, source, agent, at }: SignedRequest, nowMs: number): Envelope {
-    const symbol = params.get("symbol") ?? "";
+    const given = params.get("symbol") ?? "";
+    const symbol = SYMBOLS.find((listed) => listed.replace("-", "") === given) ?? given;
     const quantity = Number(params.get("quantity"));
     if (!SYMBOLS.includes(symbol)) return failure(109425, `${symbol || "symbol"} not exist`);
     if (!(quantity > 0)) return failure(109400, "quantity must be above 0");
@@ -83,6 +86,7 @@ export class Orders {
       positionSide: params.get("positionSide") ?? "",
       type: params.get("type") ?? "",
       quantity,
+      reduceOnly: params.get("reduceOnly") === "true",
       price: priceAt(symbol, nowMs),
       status: "FILLED",
       receivedAt: new Date(nowMs).toISOString(),
