@@ -1,6 +1,6 @@
 /**
  * Completes an environment file with the defaults. A field whose absence has a meaning, such as `vault` or `memoryMax`, is
- * never added to a group that the file writes. So a file that was complete before there were defaults keeps its values.
+ * never added to a group that the file writes. A map, such as `tuning.worker`, is merged with its default by key.
  */
 import * as z from "zod";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
@@ -32,6 +32,7 @@ function fill(schema: z.ZodType, given: unknown, defaults: unknown, implicit = f
     const element: z.ZodType = schema.element;
     return Array.isArray(given) ? given.map((item) => fill(element, item, valueAt(defaults, [0]))) : given;
   }
+  if (schema instanceof z.ZodRecord && isGroup(given) && isGroup(defaults)) return { ...defaults, ...given };
   if (!(schema instanceof z.ZodObject)) return given === undefined ? structuredClone(defaults) : given;
   if (given !== undefined && !isGroup(given)) return given;
   const filled = Object.entries(schema.shape).map(([key, field]) => [

@@ -1,4 +1,5 @@
 import { production as example } from "../../environments/example";
+import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { environmentSchema, type EnvironmentFile } from "../../environments/schema";
 import { withDefaults } from "../../environments/with-defaults";
@@ -74,17 +75,31 @@ test("no default switches a feature on, or consents to anything", () => {
   expect(withDefaults({ ...shortest, metrics: {} }).metrics).toEqual({ port: 9090, keep: "30d" });
 });
 
-test("a written group gets its required fields, and a map or a list stays as written", () => {
+test("a written group gets its required fields, a map keeps its other defaults, and a list stays as written", () => {
   const { resources, tuning, markets } = withDefaults({
     ...shortest,
     resources: { api: { memory: "3GiB" } },
-    tuning: { worker: {} },
+    tuning: { worker: { BINGX_WS_FLUSH_INTERVAL_MS: "250", SYNC_CONCURRENCY: "5" } },
     markets: { crypto: ["BTC-USDT"] },
   });
   expect(resources.api).toEqual({ cpuMhz: 1000, memory: "3GiB" });
   expect(resources.worker).toEqual({ cpuMhz: 1000, memory: "1GiB", memoryMax: "2GiB" });
-  expect(tuning.worker).toEqual({});
+  expect(tuning.worker).toEqual({
+    BINGX_MARKET_DATA_INTERVAL_MIN: "1",
+    BINGX_WS_FLUSH_INTERVAL_MS: "250",
+    RL_SERVICE_TIMEOUT_MS: "1200000",
+    SYNC_CONCURRENCY: "5",
+  });
   expect(markets.crypto).toEqual(["BTC-USDT"]);
+});
+
+test("online learning keeps the training timeout, and the API's allowed origin", () => {
+  const { tuning } = parseEnvironment("eu", { ...shortest, tuning: { api: ONLINE_LEARNING, worker: ONLINE_LEARNING } });
+  const expected = { ...ONLINE_LEARNING, RL_SERVICE_TIMEOUT_MS: "1200000" };
+  expect(tuning).toMatchObject({
+    api: { ...expected, CORS_ORIGIN: "http://gvfx-frontend.service.eu.consul:3000" },
+    worker: expected,
+  });
 });
 
 test("a variant gets only its own defaults", () => {
