@@ -61,7 +61,7 @@ export const FORBIDDEN_KEYS: Readonly<Record<string, string>> = {
 };
 
 /** Switches that the app refuses when NODE_ENV is production. */
-const REFUSED_IN_PRODUCTION = [
+export const REFUSED_IN_PRODUCTION: readonly string[] = [
   "E2E_RUN",
   "BINGX_MARKET_DATA_MOCK",
   "TRADINGVIEW_USE_HTML",
@@ -92,7 +92,7 @@ const EXPECTED: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean
 
 function isUrl(value: string): boolean {
   try {
-    return /^[a-z]+:$/.test(new URL(value).protocol) && value.includes("://");
+    return /^[a-z][a-z0-9]*:$/.test(new URL(value).protocol) && value.includes("://");
   } catch {
     return false;
   }

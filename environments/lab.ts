@@ -183,6 +183,8 @@ export const labWithoutTailnet: EnvironmentInput = {
       stopFrontend: "scripts/stop-frontend.sh",
     },
     convexUrl: "http://100.127.0.61:3210",
+    // Only the platform's API reads the double of TradingView. End-to-end tests add the second key to legacy's env file.
+    acceptedDifferences: ["TRADINGVIEW_PROFILE_URL", "LAB_TICK_FOLDER"],
   },
   dataMove: {
     ...production.dataMove,
@@ -315,6 +317,11 @@ export const labWithEgress: EnvironmentInput = {
     askedAt: [`http://${PUBLIC}:8080/ip`],
   },
   tailnet: { ...(lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>), exitNodeTag: "tag:exit" },
+  // Legacy reaches the same exchange by its tailnet address.
+  legacy: {
+    ...lab.legacy,
+    acceptedDifferences: [...lab.legacy.acceptedDifferences!, "BINGX_BASE_URL", "BINGX_WS_URL"],
+  },
   tuning: {
     ...lab.tuning,
     api: { ...lab.tuning.api, BINGX_BASE_URL: `http://${PUBLIC}:8080` },

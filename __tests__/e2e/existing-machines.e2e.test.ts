@@ -50,6 +50,7 @@ function initFlags(): string {
     // All machines share one disk, and are timed at the same moment.
     "nomad.maxSyncLatency": "500ms",
     "legacy.commands": legacy.commands,
+    "legacy.acceptedDifferences": legacy.acceptedDifferences,
     resources,
     rollout,
     tuning,

@@ -84,6 +84,14 @@ export const legacySchema = z.strictObject({
   }),
   /** URL of legacy's Convex. */
   convexUrl: url("http://100.64.0.31:3210"),
+  /**
+   * Keys of legacy's env files whose values may differ on the platform. Any other difference fails the cutover's
+   * preflight.
+   */
+  acceptedDifferences: withExample(
+    z.array(withExample(z.string().regex(/^[\w.-]+$/, "must be an environment key, without its value"), "TZ")),
+    ["TZ"],
+  ).optional(),
   /** Permanently retires legacy and revokes its lease token. Requires evidence of a completed watch. */
   retired: z.boolean(),
 });

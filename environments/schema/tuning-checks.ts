@@ -38,9 +38,10 @@ const PLATFORM_KEYS: Readonly<Record<AppService, readonly string[]>> = {
 const LEARNING_PAIR = "RL_ONLINE_LEARNING_PAIR";
 const defaultOf = (key: string): string => ENV_CONTRACT.find((entry) => entry.key === key)?.default ?? "";
 
-const TUNING_SERVICE = { api: "api", worker: "worker", frontend: "frontend", rlService: "rl-service" } as const;
+export const TUNING_SERVICE = { api: "api", worker: "worker", frontend: "frontend", rlService: "rl-service" } as const;
 
-function tuningErrors(service: AppService, key: string, value: string): string | undefined {
+/** Returns why `tuning` may not give this value to the service, or undefined if it may. */
+export function tuningErrors(service: AppService, key: string, value: string): string | undefined {
   if (Object.hasOwn(FORBIDDEN_KEYS, key)) return `is forbidden: ${FORBIDDEN_KEYS[key]}`;
   const entry = entriesFor(service).find((e) => e.key === key);
   if (!entry) {

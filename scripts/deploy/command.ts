@@ -64,7 +64,10 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
     .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without prompting")
     .option("--alone", "deploy even if an earlier stack has pending changes", false)
-    .option("--dotenv <path>", "first deploy: read your secrets from a file of KEY=value lines; - is standard input")
+    .option(
+      "--dotenv <path>",
+      "first deploy: read your secrets from a file of KEY=value lines, and list its settings that differ; - is standard input",
+    )
     .addHelpText("after", HELP)
     .action(
       createActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
@@ -117,7 +120,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
           }
           if (dotenv !== undefined)
             logError(
-              `${dotenv} is not read after the first deploy. To add secrets: ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+              `${dotenv} is not read after the first deploy. To add its secrets and compare its settings: ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const done = await deployStacks(env, stacks, options);
           return signal.aborted ? EXIT.interrupted : done ? EXIT.ok : EXIT.failed;

@@ -143,6 +143,22 @@ test("one command deploys everything, prints no secret, and changes nothing the 
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
+test("the file's other settings are listed before anything is deployed, without secrets", async () => {
+  const settings = [
+    "OPENAI_API_KEY=sk-or-v1-hunter2",
+    "OPENAI_BASE_URL=https://openrouter.ai/api/v1",
+    "ALL_PROXY=socks5://me:hunter2@proxy:1080",
+    "MARKET_CRYPTO_PAIRS=BTC-USDT,ETH-USDT",
+    "TZ=Asia/Dubai",
+  ];
+  writeFileSync(".env", settings.join("\r\n"), { flag: "a" });
+  const said = await deploy();
+  expect([said.status, events]).toEqual([0, WHOLE]);
+  expect(said.written + said.complained).not.toContain("hunter2");
+  const steps = [[/^== 1\/[^]*(?=^Before the cutover)/gm, "…\n"]] as const;
+  expectTranscript("deploy", ["--yes", "--dotenv", ".env"], said, steps, "settings that differ");
+});
+
 test.each(WHOLE)("after a failure in %s, the same command does the rest", async (event) => {
   failAt = event;
   expect((await deploy()).status).toBe(1);

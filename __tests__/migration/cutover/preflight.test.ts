@@ -41,6 +41,7 @@ const checks = async (egress?: PreflightOptions["egress"], planted: Partial<Pref
         legacy: { worker: () => legacy(), checkReadiness: async () => [] },
         workers: async () => ({ seen: [WORKER], hidden: [] }),
         unwritableKeys: async () => [],
+        settingDifferences: async () => [],
         ...planted,
         ...(egress ? { egress } : {}),
         seeLegacy: "ssh legacy",
@@ -62,6 +63,7 @@ test("a quorum, both nodes and a legacy host that answers", async () => {
     "nomad-nodes": "pass: server-1, server-2",
     legacy: "pass: process 12 (bun run src/jobs/worker.ts)",
     "legacy-commands": expect.stringMatching(/^pass/),
+    "legacy-settings": expect.stringMatching(/^pass/),
     "worker-inspection": "pass: legacy, process 12",
     "consul-rights": expect.stringMatching(/^pass/),
   });
@@ -83,6 +85,16 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
     "foreign-app",
     /^inconclusive: default\/worker/,
     { requireNoForeignApp: () => Promise.reject(new Error("default/worker")) },
+  ],
+  [
+    "legacy-settings",
+    /^fail: .*OPENAI_BASE_URL/,
+    { settingDifferences: async () => [{ key: "OPENAI_BASE_URL", fields: ["tuning.api"], obstacle: "secret" }] },
+  ],
+  [
+    "legacy-settings",
+    /^inconclusive: unreadable/,
+    { settingDifferences: () => Promise.reject(new Error("unreadable")) },
   ],
   ["consul-rights", /^fail: .*gvfx\/traffic/, { unwritableKeys: async () => ["gvfx/traffic"] }],
 ])("planted: what a later step needs is missing: %s %s", async (id, outcome, planted) => {

@@ -9,10 +9,14 @@ import { TradingImpossible, type KillSwitch } from "../../../scripts/systems/app
 import type { Writer } from "../../../scripts/systems/legacy/types";
 import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
+import { environment as example } from "../../jobs/worked-example";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 
 export const OLD_URL = "http://127.0.0.1:3210";
 export const NEW_URL = "http://100.64.0.11:3210";
+
+/** Where the env file of `startState` differs from the example's settings. */
+export const ACCEPTED_DIFFERENCES = ["LAST", "MARKET_GOLD_PAIRS"];
 
 export const SETTINGS: MoveSettings = {
   convexUrl: NEW_URL,
@@ -26,6 +30,7 @@ export const SETTINGS: MoveSettings = {
   hostAddress: "100.64.0.31",
   apiStartsAlone: true,
   switchesOn: [],
+  platform: { ...example, legacy: { acceptedDifferences: ACCEPTED_DIFFERENCES } },
   commands: {
     move: "gvfx data move",
     resume: "gvfx data move --resume",

@@ -12,10 +12,11 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment as production } from "../../jobs/worked-example";
 import type { Plant } from "./drive";
-import { FakeWorld, NEW_URL } from "./fake-world";
+import { ACCEPTED_DIFFERENCES, FakeWorld, NEW_URL } from "./fake-world";
 
 export const environment = {
   ...production,
+  legacy: { ...production.legacy, acceptedDifferences: ACCEPTED_DIFFERENCES },
   dataMove: { ...production.dataMove, convexUrl: NEW_URL, ordersWithin: Duration.seconds(10) },
 };
 

@@ -6,7 +6,7 @@ import { UserError } from "../../command/errors";
 import { gvfxFor } from "../../command/invocation";
 import { createKitCommand } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
-import { initSecrets, type SecretInput } from "../../keys/secrets/init";
+import { describeSettings, initSecrets, type SecretInput } from "../../keys/secrets/init";
 import { readPaths, type AtPath } from "../../keys/secrets/state";
 import { lockFile } from "../../procedure/lock";
 import type { Reporter } from "../../procedure/reporter";
@@ -65,6 +65,8 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
       return { report: write, done: (note) => note && write(note) };
     },
   };
+  const differences = describeSettings(env, options.secrets);
+  for (const line of differences) write(line);
   await runProcedure(
     {
       steps,
@@ -86,6 +88,9 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
       `Commit ${lockFileOf(env)} and ${env.nomad.authorityFile}.`,
       `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createKitCommand(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${RESET_INITIALIZE}.`] : []),
+      ...(differences.length > 0
+        ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
+        : []),
       `Next: ${gvfx} status`,
     ].join("\n"),
   );

@@ -9,7 +9,7 @@ import type { Connection } from "../../systems/connection";
 import { secretLocation, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
 import { GivenValues, type GivenDependencies, type Ways } from "./given";
-import { initSecrets, readSecretInput } from "./init";
+import { describeSettings, initSecrets, readSecretInput } from "./init";
 import { operatorRestarter } from "./restarter";
 import type { Restarter } from "./rotate";
 import { registerRestart, registerRotate } from "./rotate-command";
@@ -69,6 +69,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
         const { env, connection, logError } = task;
         const input = readSecretInput(given, dotenv, logError);
+        for (const line of describeSettings(env, input)) logError(line);
         return report(task, await initSecrets(env, storeOf(connection), input, logError));
       }),
     );

@@ -47,6 +47,11 @@ export function readDotenv(text: string): Dotenv {
   return { assignments, strays };
 }
 
+/** The last assignment of a key wins. */
+export function variablesIn({ assignments }: Dotenv): Readonly<Record<string, string>> {
+  return Object.fromEntries(assignments.map(({ key, value }) => [key, value]));
+}
+
 /** Begins another variable, so a quote above was forgotten; a key's last line in base64 may end with "=" too. */
 const ANOTHER = /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=(?!=?\s*$)/;
 

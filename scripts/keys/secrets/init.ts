@@ -1,8 +1,10 @@
 /** The work of `gvfx secrets init`, which a first deploy does too. */
 import type { Environment } from "../../../environments/schema";
+import { compareSettings } from "../../systems/legacy/settings/compare";
+import { formatDifferences } from "../../systems/legacy/settings/report";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { createKitCommand } from "../kit/status";
-import { isGivenByFile, mustLack, readDotenv, secretsIn, type Dotenv } from "./dotenv";
+import { isGivenByFile, mustLack, readDotenv, secretsIn, variablesIn, type Dotenv } from "./dotenv";
 import { fillSecrets, type Ask } from "./fill";
 import { nameOfFile, type GivenValues } from "./given";
 import { readPaths, stateOf, type SecretsState } from "./state";
@@ -34,6 +36,13 @@ export function readSecretInput(
   const file = nameOfFile(dotenv ?? "");
   const inFile = read ? secretsIn(read, file, log) : new Map<string, string>();
   return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
+}
+
+/** Lists the file's other settings, which are not imported, where they differ from the platform's. */
+export function describeSettings(env: Environment, { dotenv }: SecretInput): string[] {
+  if (!dotenv || env.legacy.retired) return [];
+  // The file may be only one of legacy's, or hold nothing but secrets.
+  return formatDifferences(compareSettings(variablesIn(dotenv), env, { partial: true }));
 }
 
 /** Takes a missing secret from the input, or prompts for it if it is required and cannot be generated. */

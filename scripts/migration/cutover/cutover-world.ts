@@ -24,6 +24,7 @@ import { checkedSnapshots } from "../data-move/world/checked-snapshots";
 import type { Keys } from "../data-move/world";
 import { consulKeys } from "../data-move/world/keys";
 import { hostCommands } from "../../systems/legacy/connect";
+import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
 import { foldChecks, type Checked } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
@@ -149,6 +150,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
           servers: env.nodes.length + 1,
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
+          settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
           workers,
           ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
           unwritableKeys: () =>

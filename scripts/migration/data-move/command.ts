@@ -23,7 +23,7 @@ import { PLAN } from "./plan";
 import { moveSettings } from "./settings";
 import { refusal, type MoveSettings } from "./step";
 import { HALTED_BY_HAND } from "./steps/freeze";
-import { describeHalt, describeLeftBehind, runPreflight } from "./steps/preflight";
+import { describeComparison, describeHalt, describeLeftBehind, runPreflight } from "./steps/preflight";
 import { moveStatus, formatFreeze, formatStatus } from "./text";
 import type { World } from "./world";
 
@@ -223,11 +223,20 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   ): Promise<number> => {
     const settings = moveSettings(env);
     const findings = await runPreflight({ world: opened, settings, options: optionsOf(flags, opened), measurements });
-    const { problems, facts, estimate = null, estimateError } = findings;
+    const { problems, facts, estimate = null, estimateError, settingDifferences, settingsError } = findings;
     const steps = PLAN.map(({ id, title, phase }) => ({ step: id, title, phase }));
     const leftBehind = facts?.leftBehind;
     printResult(
-      { environment: env.name, problems, steps, estimate, estimateError, ...(leftBehind && { leftBehind }) },
+      {
+        environment: env.name,
+        problems,
+        steps,
+        estimate,
+        estimateError,
+        settingDifferences,
+        settingsError,
+        ...(leftBehind && { leftBehind }),
+      },
       () =>
         [
           ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
@@ -235,6 +244,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           ...describeHalt(findings, settings),
           "",
           ...(leftBehind ?? []).map(describeLeftBehind),
+          ...describeComparison(findings),
           problems.length === 0 ? "No problems found. Nothing was changed." : refusal(problems).message,
         ].join("\n"),
     );

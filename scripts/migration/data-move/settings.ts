@@ -8,7 +8,7 @@ import { TIMESCALE_SWITCHES } from "../../systems/legacy/variables";
 import type { MoveSettings } from "./step";
 
 export function moveSettings(env: Environment): MoveSettings {
-  const { dataMove, legacy, tuning } = env;
+  const { dataMove, legacy, markets, tuning } = env;
   const gvfx = gvfxFor(env.name);
   return {
     ...dataMove,
@@ -17,6 +17,7 @@ export function moveSettings(env: Environment): MoveSettings {
     hostAddress: legacy.host.tailnetAddress,
     apiStartsAlone: legacy.commands.startApi !== undefined,
     switchesOn: TIMESCALE_SWITCHES.filter((key) => inPostgres(tuning.worker, key)),
+    platform: { tuning, markets, legacy },
     commands: {
       move: `${gvfx} data move`,
       resume: `${gvfx} data move --resume`,

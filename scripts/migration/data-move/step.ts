@@ -2,6 +2,7 @@
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
+import type { PlatformSettings } from "../../systems/legacy/settings/compare";
 import type { Measurement } from "./estimate";
 import type { Facts } from "./facts";
 import type { MoveOptions } from "./journal";
@@ -21,6 +22,8 @@ export interface MoveSettings extends Pick<
   readonly apiStartsAlone: boolean;
   /** TIMESCALE_ switches that are on for the platform's app. */
   readonly switchesOn: readonly string[];
+  /** What legacy's settings are compared with. */
+  readonly platform: PlatformSettings;
   /** The next commands, as they are typed in this environment. */
   readonly commands: {
     readonly move: string;

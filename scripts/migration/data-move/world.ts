@@ -47,7 +47,7 @@ export interface Snapshots {
   freeBytes(): Promise<number>;
 }
 
-/** Who trades and where users land. */
+/** Which side runs the worker, and which receives the traffic. */
 export interface Owners {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;

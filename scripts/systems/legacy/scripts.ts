@@ -51,9 +51,13 @@ export function reachScript(url: string): string {
 if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
 }
 
-/** text <base64>, or nothing. */
+/** text <base64>, or nothing. Fails for an unreadable file, which would otherwise read as empty. */
 export function readScript(path: string): string {
-  return `${FUNCTIONS}\nif [ -f ${quoted(path)} ]; then echo "text $(b64 <${quoted(path)})"; fi`;
+  return `${FUNCTIONS}
+file=${quoted(path)}
+[ -f "$file" ] || exit 0
+[ -r "$file" ] || { echo "the SSH user may not read $file" >&2; exit 1; }
+echo "text $(b64 <"$file")"`;
 }
 
 /** Status 3: it was changed meanwhile. A link is followed, and stays one. */

@@ -20,7 +20,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       id: "preflight",
       kind: "check",
       title: "machines, cluster, secrets and clocks are healthy",
-      proves: "the cutover's dependencies are reachable and match the environment",
+      proves: "the cutover's dependencies are reachable and match the environment, and the app keeps legacy's settings",
       normal: "every check passes",
       look: [commands.doctor],
       otherwise: ["Apply the fix that the failed check prints.", commands.run],

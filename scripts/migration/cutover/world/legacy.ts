@@ -3,7 +3,9 @@ import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
 import { legacyHost, type HostCommands } from "../../../systems/legacy/host";
 import { reachScript, startScript } from "../../../systems/legacy/scripts";
 import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
+import type { Variables } from "../../../systems/legacy/settings/compare";
 import type { HostProcess } from "../../../systems/legacy/types";
+import { readLegacySettings } from "../../legacy-settings";
 import type { Legacy, LegacyProcess } from "../world";
 
 /** A frontend is there some seconds after its start; a busy host takes longer. */
@@ -26,7 +28,10 @@ export function legacySide({
   frontendUrl,
   wait,
   ...commands
-}: LegacyOptions): Legacy & { checkReadiness(): Promise<readonly string[]> } {
+}: LegacyOptions): Legacy & {
+  checkReadiness(): Promise<readonly string[]>;
+  readSettings(envFiles: readonly string[]): Promise<Variables>;
+} {
   const host = legacyHost(commands, run);
   const there = checkoutRunner(run, commands.checkout);
   const answers = async (): Promise<boolean> => (await there(reachScript(frontendUrl))).includes("yes");
@@ -59,6 +64,7 @@ export function legacySide({
   };
   return {
     checkReadiness: () => host.checkReadiness({ commands: [startFrontend, stopFrontend] }),
+    readSettings: (envFiles) => readLegacySettings(host, envFiles),
     async worker() {
       const { running, ours, strangers } = (await host.inspect()).writers.worker;
       return {

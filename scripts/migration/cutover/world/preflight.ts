@@ -2,6 +2,8 @@
 import type { NomadApi } from "../../../systems/nomad/api";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Checked } from "../../../health/acceptance/result";
+import type { SettingDifference } from "../../../systems/legacy/settings/compare";
+import { formatDifferences } from "../../../systems/legacy/settings/report";
 import type { Legacy, Workers } from "../world";
 import type { ClientNode } from "../../../systems/nomad/schemas";
 
@@ -11,6 +13,8 @@ export interface PreflightOptions {
   readonly servers: number;
   readonly appNodes: readonly string[];
   readonly legacy: Pick<Legacy, "worker"> & { checkReadiness(): Promise<readonly string[]> };
+  /** Differences between legacy's settings and the platform's that the operator has not accepted. */
+  readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
   readonly workers: () => Promise<Workers>;
   /** Of the Consul keys that a cutover and a rollback set, those that the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
@@ -27,6 +31,7 @@ export async function preflightChecks({
   servers,
   appNodes,
   legacy,
+  settingDifferences,
   workers,
   unwritableKeys,
   requireNoForeignApp,
@@ -68,6 +73,14 @@ export async function preflightChecks({
       }, `see: ${seeLegacy}`),
     },
     {
+      id: "legacy-settings",
+      title: "legacy: the platform has the settings of its env files",
+      outcome: await judged(
+        async () => judgeSettings(await settingDifferences()),
+        "check that dataMove.envFiles names legacy's env files, and that the SSH user can read them",
+      ),
+    },
+    {
       id: "worker-inspection",
       title: "every machine shows its workers and their connections",
       outcome: await judged(async () => judgeInspection(await workers()), `see: ${seeLegacy}`),
@@ -104,6 +117,15 @@ export async function preflightChecks({
         ]
       : []),
   ];
+}
+
+function judgeSettings(differences: readonly SettingDifference[]): Outcome {
+  if (differences.length === 0) return pass("every setting is equal, or its difference is accepted");
+  const keys = new Set(differences.map(({ key }) => key));
+  return fail(
+    `differences in ${[...keys].join(", ")}`,
+    ["remove or accept each difference.", ...formatDifferences(differences)].join("\n"),
+  );
 }
 
 /** The check for a single worker comes after the legacy worker is stopped: it must be known to work before. */

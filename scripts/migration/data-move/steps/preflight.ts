@@ -6,6 +6,9 @@ import {
   TIMESCALE_SWITCHES,
   effectiveValues,
 } from "../../../systems/legacy/variables";
+import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
+import { formatDifferences } from "../../../systems/legacy/settings/report";
+import { readLegacySettings } from "../../legacy-settings";
 import { setsKey } from "../env-file";
 import { estimateHalt, type DataSize, type HaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-text";
@@ -26,6 +29,7 @@ export const preflight: Step<"preflight"> = {
   async run(context) {
     const findings = await runPreflight(context);
     const { facts, problems } = findings;
+    for (const line of describeComparison(findings)) context.say(line);
     if (problems.length > 0 || !facts) throw refusal(problems);
     for (const what of facts.leftBehind ?? []) context.say(describeLeftBehind(what));
     for (const line of describeHalt(findings, context.settings)) context.say(line);
@@ -36,9 +40,21 @@ export const preflight: Step<"preflight"> = {
 export const describeLeftBehind = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
-interface Findings extends HaltFindings {
+interface Findings extends HaltFindings, SettingFindings {
   readonly facts: Facts["preflight"] | undefined;
   readonly problems: readonly string[];
+}
+
+/** The move leaves the app on the legacy host, so neither is a problem for it. Both stop the cutover. */
+interface SettingFindings {
+  readonly settingDifferences?: readonly SettingDifference[];
+  /** Why legacy's settings could not be read. */
+  readonly settingsError?: string;
+}
+
+export function describeComparison({ settingDifferences = [], settingsError }: SettingFindings): string[] {
+  if (settingsError === undefined) return formatDifferences(settingDifferences);
+  return [`Legacy's settings could not be compared with the platform's: ${settingsError}`];
 }
 
 /** Neither is set when a problem hides which data would be moved. */
@@ -165,8 +181,14 @@ export async function runPreflight({
           (error: Error) => ({ estimateError: error.message }),
         )
       : {};
+  const comparison: SettingFindings = files
+    ? await readLegacySettings(world.host, settings.envFiles).then(
+        (legacy) => ({ settingDifferences: compareSettings(legacy, settings.platform) }),
+        (error: Error) => ({ settingsError: error.message }),
+      )
+    : {};
   const seen = host && files && source && target && evidence;
-  if (!seen) return { facts: undefined, problems, ...halt };
+  if (!seen) return { facts: undefined, problems, ...halt, ...comparison };
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
   const leftBehind = database && (await look("the objects of Timescale", () => database.leftBehind()));
   const running = WRITERS.filter((writer) => host.writers[writer].running !== undefined);
@@ -188,6 +210,7 @@ export async function runPreflight({
     },
     problems,
     ...halt,
+    ...comparison,
   };
 }
 

@@ -1,0 +1,49 @@
+/** Reads the app's settings from the env files on the legacy host. */
+import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
+import { ProblemError } from "../../contracts/problem";
+import { decoded } from "../../contracts/text-file";
+import { readDotenv, variablesIn } from "../keys/secrets/dotenv";
+import type { Variables } from "../systems/legacy/settings/compare";
+import type { LegacyHost } from "../systems/legacy/types";
+
+type FileReader = Pick<LegacyHost, "readFile" | "envValues">;
+
+/** The files that Next.js reads in every mode, highest precedence first. */
+const FRONTEND_FILES = ["frontend/.env.local", "frontend/.env"];
+
+/**
+ * @param envFiles the backend's env files, highest precedence first
+ * @throws Error when a file cannot be read, or none of the backend's sets a variable
+ */
+export async function readLegacySettings(host: FileReader, envFiles: readonly string[]): Promise<Variables> {
+  const backend = await readFiles(host, envFiles);
+  if (Object.keys(backend).length === 0)
+    throw new ProblemError(
+      "legacy-settings-missing",
+      { envFiles },
+      `none of ${envFiles.join(", ")} in the legacy checkout sets a variable`,
+    );
+  const frontend = Object.entries(await readFiles(host, FRONTEND_FILES));
+  const isFrontendKey = (key: string): boolean => entriesFor("frontend").some((entry) => entry.key === key);
+  const isKnown = (key: string): boolean => ENV_CONTRACT.some((entry) => entry.key === key);
+  return { ...backend, ...Object.fromEntries(frontend.filter(([key]) => isFrontendKey(key) || !isKnown(key))) };
+}
+
+/** One file at a time: sshd drops connections when too many start at once, and a preflight opens others. */
+async function readFiles(host: FileReader, paths: readonly string[]): Promise<Variables> {
+  let variables: Variables = {};
+  for (const path of paths) variables = { ...(await readVariables(host, path)), ...variables };
+  return variables;
+}
+
+/** The app's scripts source the file, so the shell's values win. The parser adds unknown keys, and lines that only Bun reads. */
+async function readVariables(host: FileReader, path: string): Promise<Variables> {
+  const file = await host.readFile(path);
+  if (!file) return {};
+  const parsed = variablesIn(readDotenv(decoded(Buffer.from(file.text, "latin1"))));
+  // A shell garbles UTF-16.
+  if (file.text.includes("\0")) return parsed;
+  const sourced = await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))]);
+  // A shell keeps the carriage return of a CRLF file.
+  return { ...parsed, ...Object.fromEntries(Object.entries(sourced).map(([key, value]) => [key, value.trim()])) };
+}

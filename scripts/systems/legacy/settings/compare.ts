@@ -1,0 +1,191 @@
+/** Compares the settings in legacy's env files with those that the platform gives the app. Pure. */
+import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
+import { ENV_CONTRACT, REFUSED_IN_PRODUCTION, valueError, type EnvEntry } from "../../../../contracts/env";
+import { ENV_RANGES } from "../../../../contracts/env-ranges";
+import { catalogErrors, spelled } from "../../../../contracts/markets";
+import { SECRETS } from "../../../../contracts/secrets";
+import type { AppService } from "../../../../contracts/services";
+import type { Environment } from "../../../../environments/schema";
+import { marketsSchema } from "../../../../environments/schema/platform";
+import { TUNING_SERVICE, tuningErrors } from "../../../../environments/schema/tuning-checks";
+import { looksSecret } from "./secret-values";
+
+export type Variables = Readonly<Record<string, string>>;
+export type PlatformSettings = Pick<Environment, "tuning" | "markets"> & {
+  readonly legacy: Pick<Environment["legacy"], "acceptedDifferences">;
+};
+type Section = keyof Environment["tuning"];
+
+/** Why legacy's value cannot be copied to the environment file. */
+export type Obstacle = "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
+
+/** Safe to print and to store: it holds no value that looks like a secret. */
+export interface SettingDifference {
+  readonly key: string;
+  /** Where it differs, such as `tuning.api` or `markets.gold`. Empty for a key that the catalog lacks. */
+  readonly fields: readonly string[];
+  /** The effective value: null if there is none, and left out if it is withheld. */
+  readonly legacy?: string | null;
+  readonly platform?: string | null;
+  /** Left out if setting `legacy` in `fields` removes the difference. */
+  readonly obstacle?: Obstacle;
+}
+
+/** The platform replaces these on purpose: addresses, ports, pool sizes and the runtime's mode. */
+const REPLACED_KEYS: ReadonlySet<string> = new Set([
+  "CONVEX_URL",
+  "RL_SERVICE_URL",
+  "API_BASE_URL",
+  "NEXT_PUBLIC_API_BASE_URL",
+  "PORT",
+  "METRICS_PORT",
+  "RL_SERVICE_HOST",
+  "RL_SERVICE_PORT",
+  "TIMESCALE_POOL_MAX",
+  "NODE_ENV",
+  "RL_ENV",
+  "NOMAD_ALLOC_INDEX",
+]);
+
+const SWITCHES = Object.values(STORE_SWITCHES);
+
+/**
+ * Compared only if legacy sets them. The app's defaults for the first two would end training after 15 s and admit any
+ * origin. The data move compares the switches with those of the running processes.
+ */
+const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...SWITCHES]);
+
+/** Settings of Convex's CLI and of the lease program, which share the app's env files. */
+const TOOL_KEY = /^((NEXT_PUBLIC_)?CONVEX|WORKER_LEASE)_/;
+const MARKET_KEY = /^((NEXT_PUBLIC_)?MARKET_(GOLD|CRYPTO)|BINGX_MARKET_DATA)_PAIRS$/;
+const FILE_KEY = /(?<!HEALTH)_PATH$/;
+/** An unexpanded variable, an unmatched quote, an escape, or a character from a wrong encoding or a word processor. */
+const AMBIGUOUS = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u2019\p{Cf}\p{Cc}]/u;
+
+/**
+ * Returns the differences that `legacy.acceptedDifferences` does not name.
+ * @param partial whether legacy may set further keys elsewhere; only the given ones are compared then
+ */
+export function compareSettings(
+  legacy: Variables,
+  platform: PlatformSettings,
+  { partial = false }: { readonly partial?: boolean } = {},
+): SettingDifference[] {
+  const accepted = platform.legacy.acceptedDifferences ?? [];
+  return [...compareTuning(legacy, platform), ...compareMarkets(legacy, platform), ...findUnknownKeys(legacy)]
+    .filter(({ key }) => !accepted.includes(key) && (!partial || key in legacy))
+    .map((difference) => withholdValues(difference, legacy));
+}
+
+function compareTuning(legacy: Variables, { tuning }: PlatformSettings): SettingDifference[] {
+  const differences = new Map<string, SettingDifference>();
+  for (const entry of ENV_CONTRACT) {
+    const { key } = entry;
+    if (entry.secret || REPLACED_KEYS.has(key) || MARKET_KEY.test(key)) continue;
+    if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
+    for (const [section, service] of Object.entries(TUNING_SERVICE) as [Section, AppService][]) {
+      if (!entry.services.includes(service)) continue;
+      const store = SWITCHES.find((name) => name === key);
+      const before = effectiveValue(entry, legacy[key]);
+      const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
+      if (before === after) continue;
+      const obstacle = findObstacle(entry, service, before);
+      // Services with the same difference share one record.
+      const id = JSON.stringify([key, before, after, obstacle]);
+      const fields = [...(differences.get(id)?.fields ?? []), `tuning.${section}`];
+      differences.set(id, { key, fields, legacy: before, platform: after, obstacle });
+    }
+  }
+  return [...differences.values()];
+}
+
+/** The value that the app uses, in the spelling that `tuning` requires. */
+function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: string | undefined): string | null {
+  const value = (written ?? fallback)?.trim();
+  if (value === undefined) return null;
+  if (kind === "boolean")
+    return /^(1|true|yes|on)$/i.test(value) ? "true" : /^(0|false|no|off|)$/i.test(value) ? "false" : value;
+  if (kind === "int" || kind === "number") {
+    // The app's schema coerces an empty number to 0.
+    if (value === "" && !ENV_RANGES.some(({ keys }) => keys.includes(key))) return fallback;
+    return Number.isFinite(Number(value)) ? String(Number(value)) : value;
+  }
+  return (kind === "csv" ? splitList(value).join(",") : value) || fallback || null;
+}
+
+function findObstacle(entry: EnvEntry, service: AppService, value: string | null): Obstacle | undefined {
+  if (value === null) return "unset";
+  if (AMBIGUOUS.test(value)) return "ambiguous";
+  if (valueError(entry, value)) return "invalid";
+  if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
+  if (tuningErrors(service, entry.key, value)) return "fixed";
+  return FILE_KEY.test(entry.key) ? "file" : undefined;
+}
+
+function compareMarkets(legacy: Variables, { markets }: PlatformSettings): SettingDifference[] {
+  const readPairs = (text: string | null | undefined): string[] | undefined => {
+    const pairs = splitList(text ?? "");
+    return pairs.length > 0 ? [...new Set(pairs)] : undefined;
+  };
+  const readSection = (key: string): string[] =>
+    readPairs(legacy[key]) ?? readPairs(ENV_CONTRACT.find((entry) => entry.key === key)?.default) ?? [];
+  const [gold, crypto] = [readSection("MARKET_GOLD_PAIRS"), readSection("MARKET_CRYPTO_PAIRS")];
+  const overlap = catalogErrors({ gold, crypto }).length > 0 ? "invalid" : undefined;
+  const compare = (
+    key: string,
+    field: keyof typeof markets,
+    before: readonly string[] | undefined,
+    after: readonly string[],
+    otherwise?: Obstacle,
+  ): SettingDifference[] => {
+    if (!before || before.map(spelled).join() === after.map(spelled).join()) return [];
+    const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
+    return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
+  };
+  // Without an override both sides ingest their sections, whose differences are listed already.
+  const sections = [...gold, ...crypto];
+  const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
+  const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>
+    compare(key, section, readPairs(legacy[key]), markets[section], "derived");
+  return [
+    ...compare("MARKET_GOLD_PAIRS", "gold", gold, markets.gold, overlap),
+    ...compare("MARKET_CRYPTO_PAIRS", "crypto", crypto, markets.crypto, overlap),
+    ...compare("BINGX_MARKET_DATA_PAIRS", "bingxOverride", ingested, markets.bingxOverride ?? sections),
+    ...shown("NEXT_PUBLIC_MARKET_GOLD_PAIRS", "gold"),
+    ...shown("NEXT_PUBLIC_MARKET_CRYPTO_PAIRS", "crypto"),
+  ];
+}
+
+/** A newer release of the app may read such a key, or its runtime may (TZ, HTTPS_PROXY). */
+function findUnknownKeys(legacy: Variables): SettingDifference[] {
+  const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
+  return (
+    Object.keys(legacy)
+      // The last line of a base64 secret parses as a key whose value is empty, or padding.
+      .filter((key) => !known.has(key) && !TOOL_KEY.test(key) && !/^=*$/.test(legacy[key]))
+      .map((key) => ({ key, fields: [], platform: null, obstacle: "unknown" }))
+  );
+}
+
+function withholdValues(difference: SettingDifference, siblings: Variables): SettingDifference {
+  const { key, fields, legacy, platform } = difference;
+  const isSecret = (value: string | null | undefined): boolean =>
+    typeof value === "string" && looksSecret(key, value, siblings);
+  const obstacle = difference.obstacle ?? (isSecret(legacy) ? "secret" : undefined);
+  // A malformed value may be anything, such as a secret that was pasted on the wrong line.
+  const isWithheld = legacy === undefined || isSecret(legacy) || obstacle === "invalid" || obstacle === "ambiguous";
+  return {
+    key,
+    fields,
+    ...(!isWithheld && { legacy }),
+    ...(!isSecret(platform) && { platform }),
+    ...(obstacle && { obstacle }),
+  };
+}
+
+function splitList(text: string): string[] {
+  return text
+    .split(",")
+    .map((item) => item.trim())
+    .filter(Boolean);
+}

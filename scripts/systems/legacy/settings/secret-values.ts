@@ -1,0 +1,46 @@
+/** Recognizes values that may be secrets. It errs on the side of withholding a harmless one. */
+import { SECRETS } from "../../../../contracts/secrets";
+
+const SECRET_NAME = /(^|_)(KEY|TOKEN|SECRET|PASSWORD|PASSWD|PASS|CREDENTIALS?|COOKIES?|SESSION|AUTH|WEBHOOK|DSN)(_|$)/i;
+
+const SECRET_SHAPES: readonly RegExp[] = [
+  // A URL with credentials, a query or a fragment; credentials without a scheme.
+  /:\/\/\S*[@?#;]|\S:\S*@/,
+  // A URL whose path is itself the credential.
+  /:\/\/\S*\/(\w*hooks?|tokens?|keys?|secrets?|private)\/\S/i,
+  // Prefixes of well-known tokens.
+  /(^|[^a-z0-9])([sr]k[-_]|gh[opsur]_|github_pat_|glpat-|xox[a-z]-|hf_|hvs\.|tskey-|AKIA|AIza|eyJ|Bearer\s|-----BEGIN)/,
+  /(key|token|secret|password|session\w*)\s*[=:]/i,
+  // A UUID.
+  /[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i,
+];
+
+/** A shorter secret, such as "1", would match unrelated values. */
+const SHORTEST_SEARCHED = 6;
+
+export function isSecretKey(key: string): boolean {
+  return SECRETS.some(({ field }) => field === key) || SECRET_NAME.test(key);
+}
+
+/** @param siblings the other variables of the env files, whose secrets a shell may have expanded into `value` */
+export function looksSecret(key: string, value: string, siblings: Readonly<Record<string, string>>): boolean {
+  return (
+    isSecretKey(key) ||
+    SECRET_SHAPES.some((shape) => shape.test(value)) ||
+    hasRandomText(value) ||
+    Object.entries(siblings).some(
+      ([name, secret]) => isSecretKey(name) && secret.length >= SHORTEST_SEARCHED && value.includes(secret),
+    )
+  );
+}
+
+/** Hexadecimal, base32, base64 or base64url. Model names such as "claude-3-5-sonnet-20241022" do not match. */
+function hasRandomText(value: string): boolean {
+  const hasRun = (run: RegExp, ...classes: readonly RegExp[]): boolean =>
+    (value.match(run) ?? []).some((text) => classes.every((characters) => characters.test(text)));
+  return (
+    hasRun(/[a-z0-9]{24,}/gi) ||
+    hasRun(/[a-z0-9]{12,}/gi, /[a-z]/i, /\d/) ||
+    hasRun(/[\w+/=-]{20,}/g, /[a-z]/, /[A-Z]/, /\d/)
+  );
+}
