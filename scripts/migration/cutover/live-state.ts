@@ -22,8 +22,8 @@ export function formatLiveState({ workers, hidden, traffic }: LiveState, { comma
     workers.length === 1
       ? `Now one worker runs, ${workers[0]}${unseen}`
       : workers.length > 1
-        ? `NOW ${workers.length} WORKERS RUN, and both trade: ${workers.join(" and ")}. Stop the extra one: ${commands.lease}`
-        : `NOW NO WORKER RUNS${unseen}: nothing is ingested, and open trades are unmonitored`;
+        ? `NOW ${workers.length} WORKERS RUN, and both ingest and reconcile: ${workers.join(" and ")}. Stop the extra one: ${commands.lease}`
+        : `NOW NO WORKER RUNS${unseen}: nothing is ingested, and open trades are unmonitored, but the API can still place orders`;
   return `${worker}. Traffic goes to ${traffic ?? "legacy"}.`;
 }
 

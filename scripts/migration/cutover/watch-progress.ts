@@ -13,7 +13,7 @@ const NOT_JUDGED = { verdict: "inconclusive", reason: "the guardian has recorded
 
 /** Times are milliseconds since the epoch. */
 export interface WatchProgress {
-  /** Time in which trading and every trigger passed, since the last breach. */
+  /** Time in which ingestion and every trigger passed, since the last breach. */
   readonly healthyMs: number;
   /** The last time the failover budget was exceeded. */
   readonly breach:

@@ -52,7 +52,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
       const trading = await checkTrading(context, settings);
       if (trading.verdict === "pass")
         return {
-          ...pass(`trading and every trigger passed for ${settings.watch}; ${trading.detail}`),
+          ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),
           facts: { since, wellSince },
         };
       // A failover may have begun since the guardian's last round.

@@ -99,7 +99,7 @@ export async function startWriters(
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await world.host.stop("worker");
     throw refusal([
-      `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would trade twice. ` +
+      `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would ingest and reconcile twice. ` +
         `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
     ]);
   };
