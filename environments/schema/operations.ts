@@ -86,7 +86,7 @@ export const legacySchema = z.strictObject({
   convexUrl: url("http://100.64.0.31:3210"),
   /**
    * Keys of legacy's env files whose values may differ on the platform. Any other difference fails the cutover's
-   * preflight.
+   * preflight. If omitted, none is accepted.
    */
   acceptedDifferences: withExample(
     z.array(withExample(z.string().regex(/^[\w.-]+$/, "must be an environment key, without its value"), "TZ")),
