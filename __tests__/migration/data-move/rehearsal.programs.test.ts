@@ -30,6 +30,7 @@ import { importsFromHost } from "../../../scripts/migration/data-move/world/host
 import { legacyHost } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
+import { environment as example } from "../../jobs/worked-example";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 
@@ -216,6 +217,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       hostAddress: "127.0.0.1",
       apiStartsAlone: true,
       switchesOn: [],
+      platform: example,
       commands: {
         move: "move",
         resume: "resume",
