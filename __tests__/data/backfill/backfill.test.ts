@@ -14,6 +14,7 @@ import { LOCK_FEED, type MarketData } from "../../../scripts/data/backfill/marke
 import { silentProgress } from "../../../scripts/command/progress";
 import { problem } from "../../command/problem";
 import { MemoryStore } from "../../lab/convex/memory-store";
+import { ScheduledWorkerDouble } from "./scheduled-worker";
 import { ROWS_AT_ONCE, startPlatform, TOKEN, type Platform } from "./platform";
 
 const settings = { ...loadEnvironment("lab").coverage, history: Duration.hours(2), intervals: ["1m"] };
@@ -40,7 +41,9 @@ interface Circumstances {
   readonly signal?: AbortSignal;
   readonly on?: Platform;
   readonly runTimeout?: Duration;
-  readonly onWait?: () => Promise<unknown>;
+  readonly onWait?: (time: Duration) => Promise<unknown>;
+  /** Runs before each call reaches the API. */
+  readonly onCall?: () => Promise<unknown>;
 }
 
 /** One run of the command's work, as after a start of the program. The clock goes by what is waited for. */
@@ -52,13 +55,19 @@ async function run({
   maxCalls = 5,
   runTimeout = Duration.minutes(30),
   onWait,
+  onCall,
   signal,
 }: Circumstances = {}): Promise<PairResult[]> {
   const journal = openJournal(folder, { ...SCOPE, pairs });
   let clock = 0;
+  const api = appApi(on.api, token);
+  const ingest: typeof api.ingest = async (...args) => {
+    await onCall?.();
+    return api.ingest(...args);
+  };
   try {
     return await backfill(
-      { api: appApi(on.api, token), data, journal },
+      { api: { ...api, ingest }, data, journal },
       {
         pairs,
         settings,
@@ -70,7 +79,7 @@ async function run({
         wait: async (time) => {
           signal?.throwIfAborted();
           clock += time.milliseconds;
-          await onWait?.();
+          await onWait?.(time);
           await new Promise((done) => setTimeout(done, 2));
         },
         clock: () => clock,
@@ -165,6 +174,65 @@ test("while the app ingests by itself it waits, and calls when the lock is free"
     });
   expect(await run({ pairs: ["BTC-USDT"], onWait })).toMatchObject([{ outcome: "covered", calls: 1 }]);
   expect(said[0]).toContain(`(run ${String(id)}, schedule)`);
+});
+
+describe("beside a worker that holds the lock most of the time", () => {
+  const pairs = ["BTC-USDT"];
+  const manualRuns = (): unknown[] =>
+    platform.rows("ingestion_runs").filter(({ feed, trigger }) => feed === LOCK_FEED && trigger === "manual");
+
+  test("it calls within the gap between two cycles, although reading the database's clock takes longer", async () => {
+    const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
+    await worker.advance(Duration.seconds(4));
+    const data = convexMarketData(convexCalls(platform.convex));
+    const slowNow = (): Promise<number> => worker.advance(Duration.ms(750)).then(data.now);
+    const results = await run({ data: { ...data, now: slowNow }, onWait: (time) => worker.advance(time) });
+    expect(results).toMatchObject([{ outcome: "covered" }, { outcome: "covered" }]);
+    expect(platform.calls).toHaveLength(2);
+  });
+
+  /** The worker starts a cycle of one second just before each of the first `count` calls. */
+  function loseRaces(count: number): Pick<Circumstances, "onCall" | "onWait"> {
+    const worker = new ScheduledWorkerDouble(platform.store, Duration.hours(24), Duration.seconds(1));
+    return {
+      onCall: async () => platform.calls.length < count && worker.tick(),
+      onWait: (time) => worker.advance(time),
+    };
+  }
+
+  test("it keeps trying after losing the lock 25 times, and counts one call", async () => {
+    expect(await run({ pairs, ...loseRaces(25) })).toMatchObject([{ outcome: "covered", calls: 1 }]);
+    expect(platform.calls).toHaveLength(26);
+    expect(manualRuns()).toHaveLength(1);
+  });
+
+  test("it repeats a skipped call whose response was lost", async () => {
+    platform.network.push("cut");
+    const { onCall, onWait } = loseRaces(1);
+    // The worker's cycle lasts until the API has answered the call.
+    const answered = (): boolean => platform.rows("ops_audit_events").length > 0;
+    const results = await run({ pairs, onCall, onWait: async (time) => answered() && onWait!(time) });
+    expect(results).toMatchObject([{ outcome: "covered", calls: 1 }]);
+    expect(platform.calls).toHaveLength(2);
+    expect(manualRuns()).toHaveLength(1);
+  });
+
+  test("it waits through cycles without a gap, for longer than the run timeout", async () => {
+    const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(4));
+    await worker.tick();
+    const onWait = (time: Duration): Promise<void> => {
+      if (lockRuns().length === 8) worker.stop();
+      return worker.advance(time);
+    };
+    expect(await run({ pairs, onWait, runTimeout: Duration.seconds(20) })).toMatchObject([{ outcome: "covered" }]);
+    expect(platform.calls).toHaveLength(1);
+  });
+
+  test("the pair fails once both the attempts and the run timeout are used up", async () => {
+    const results = await run({ pairs, ...loseRaces(Infinity), runTimeout: Duration.minutes(1) });
+    expect(results).toMatchObject([{ outcome: "failed", rows: 0 }]);
+    expect(platform.calls).toHaveLength(21);
+  });
 });
 
 test("a lock that is never free ends with what to look at", async () => {

@@ -2,14 +2,14 @@
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { AppApi, IngestResult, IngestCall } from "../../systems/app/ingestion";
-import { followCall, runOf, whenIdle, type MadeCall, type Waiting } from "./follow";
+import { followCall, runOf, waitForLock, type MadeCall, type Waiting } from "./follow";
 import type { BackfillJournal, PairOutcome } from "./journal";
 import type { MarketData } from "./market-data";
 
-/** The worker's cycles may take the lock just before each call; after this many attempts the backfill gives up and says so. */
-const MAX_SKIPS = 20;
-/** An API that is busy with its own ingest shows that run in Convex within this time. */
-const AFTER_SKIP = Duration.seconds(1);
+/** A pair fails for want of the lock only after this many attempts, and not before the app's run timeout has passed. */
+const MIN_ATTEMPTS = 21;
+/** The app audits every skipped call, so the delay between attempts grows by a second each time, up to this. */
+const MAX_RETRY_SECONDS = 15;
 
 export interface BackfillSources {
   readonly api: AppApi;
@@ -37,54 +37,76 @@ interface Trouble {
 export type CallResult = { readonly rows: number; readonly writtenAs?: string } | Trouble;
 
 /**
- * One call, followed to its end.
+ * Makes one call as soon as the app's ingest lock is free, and follows it to its end.
+ *
+ * The worker is never paused. It takes the lock before it reads a pause, so a pause would not reserve the lock.
+ * A pause also erases the feed's other settings, never expires, and stops the polled feeds that trading needs.
  * @param number of the call for its pair, from 1
  * @throws OtherDatabase, an AbortError, or Error when every further call would fail in the same way
  */
 export async function makeCall(
   call: IngestCall,
   number: number,
-  { api, data, journal }: BackfillSources,
+  sources: BackfillSources,
   waiting: Waiting,
   signal?: AbortSignal,
 ): Promise<CallResult> {
-  const { pair } = call;
-  for (let skips = 0; ; skips++) {
+  // Read once, before waiting: with Postgres it takes an SSH connection, and the worker would retake the lock meanwhile.
+  const clockOffset = (await sources.data.now()) - Date.now();
+  const now = (): number => Date.now() + clockOffset;
+  const began = waiting.clock();
+  for (let attempt = 1; ; attempt++) {
     signal?.throwIfAborted();
-    const runs = await whenIdle(data, waiting);
-    const made: MadeCall = { at: await data.now(), known: runs.map(({ id }) => id) };
-    journal.write({ event: "calling", pair, call: number, at: made.at, known: [...made.known] });
-    const written = (outcome: string, rows: number): void =>
-      journal.write({ event: "called", pair, call: number, outcome, rows });
-    const answer = await api.ingest(call, signal).catch((error: unknown) => {
-      // Nothing was sent.
-      written("not-asked", 0);
-      throw error;
-    });
-    // The interruption may have cut off the answer. The next run finds out how this call ended.
-    signal?.throwIfAborted();
-    // With another token or role, or without that route, every further call is refused too.
-    if (answer.outcome === "refused" && [401, 403, 404, 501].includes(answer.status)) {
-      written("refused", 0);
-      throw new ProblemError(
-        "backfill-refused",
-        { status: answer.status },
-        refusal(api.address, answer.status, answer.reason),
-      );
+    const runs = await waitForLock(sources.data, now, waiting);
+    if (runs) {
+      const made: MadeCall = { at: now(), known: runs.map(({ id }) => id) };
+      const result = await sendCall(call, number, made, sources, waiting, signal);
+      if (result !== "skipped") return result;
     }
-    const result = await settle(answer, made, pair, api, data, waiting);
-    if (result !== "skipped") {
-      written("outcome" in result ? result.outcome : "ingested", "rows" in result ? result.rows : 0);
-      return result;
-    }
-    written("skipped", 0);
-    if (skips >= MAX_SKIPS)
+    if (attempt >= MIN_ATTEMPTS && waiting.clock() - began > waiting.runTimeout.milliseconds)
       return {
         outcome: "failed",
-        note: `the app's own ingest had the lock at each of ${skips + 1} attempts; pause it (POST /ops/ingestion/bingx/pause for each feed), or repeat this command later`,
+        note:
+          `the app was busy with another ingest at each of ${attempt} attempts, for more than ${waiting.runTimeout}. ` +
+          `Fix: find that ingest with GET /ops/ingestion/runs?source_type=bingx, then repeat this command`,
       };
-    await waiting.wait(AFTER_SKIP);
+    await waiting.wait(Duration.seconds(Math.min(attempt, MAX_RETRY_SECONDS)));
   }
+}
+
+/** Sends the call, and records it in the journal before and after. */
+async function sendCall(
+  call: IngestCall,
+  number: number,
+  made: MadeCall,
+  { api, data, journal }: BackfillSources,
+  waiting: Waiting,
+  signal?: AbortSignal,
+): Promise<CallResult | "skipped"> {
+  const { pair } = call;
+  journal.write({ event: "calling", pair, call: number, at: made.at, known: [...made.known] });
+  const written = (outcome: string, rows: number): void =>
+    journal.write({ event: "called", pair, call: number, outcome, rows });
+  const answer = await api.ingest(call, signal).catch((error: unknown) => {
+    // Nothing was sent.
+    written("not-asked", 0);
+    throw error;
+  });
+  // The interruption may have cut off the answer. The next run finds out how this call ended.
+  signal?.throwIfAborted();
+  // With another token or role, or without that route, every further call is refused too.
+  if (answer.outcome === "refused" && [401, 403, 404, 501].includes(answer.status)) {
+    written("refused", 0);
+    throw new ProblemError(
+      "backfill-refused",
+      { status: answer.status },
+      refusal(api.address, answer.status, answer.reason),
+    );
+  }
+  const result = await settle(answer, made, pair, api, data, waiting);
+  if (result === "skipped") written("skipped", 0);
+  else written("outcome" in result ? result.outcome : "ingested", "rows" in result ? result.rows : 0);
+  return result;
 }
 
 async function settle(
@@ -113,8 +135,11 @@ async function settle(
       );
       const fate = await followCall(data, made, waiting);
       if (fate.outcome === "succeeded") return { rows: fate.run.rows };
-      if (fate.outcome === "never-began")
+      if (fate.outcome === "never-began") {
+        // The app closes a connection after ten silent seconds, so under load even the response to a skipped call is lost.
+        if ((await data.lockRuns()).some(({ id }) => !made.known.includes(id))) return "skipped";
         return { outcome: "failed", note: `the call started no run (${answer.reason}); repeat this command` };
+      }
       if (fate.outcome === "abandoned")
         return {
           outcome: "failed",

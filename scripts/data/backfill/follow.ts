@@ -5,7 +5,7 @@ import type { IngestionRun, MarketData } from "./market-data";
 
 /** A look costs Convex one small query. */
 const LOOK_EVERY = Duration.seconds(2);
-/** The worker's cycles leave the lock free for moments only. */
+/** After a cycle of the worker, the lock is free until the scheduler's next tick, which can be seconds away. */
 const IDLE_LOOK_EVERY = Duration.ms(500);
 /** Two machines' clocks may differ by this much. */
 const CLOCKS_DIFFER = Duration.seconds(60);
@@ -67,21 +67,26 @@ export async function followCall(
 }
 
 /**
- * Waits until no ingest has the app's lock: a call made meanwhile would do nothing.
- * A run older than the app's limit does not count: the next ingest takes over its lock.
- * @returns the runs at that moment
+ * Waits for the end of the ingest that holds the app's lock: a call made meanwhile would do nothing.
+ * A run older than the app's limit does not count, because the next ingest takes over its lock.
+ * @param now the database's time. It must not block: the lock may be free for only a few seconds
+ * @returns the lock's runs while it is free; undefined when the next ingest has already taken it
  */
-export async function whenIdle(
+export async function waitForLock(
   data: MarketData,
+  now: () => number,
   { runTimeout, wait, clock, say }: Waiting,
-): Promise<readonly IngestionRun[]> {
+): Promise<readonly IngestionRun[] | undefined> {
   const began = clock();
-  let told = false;
+  let awaited: string | undefined;
   for (;;) {
     const runs = await data.lockRuns();
-    const now = await data.now();
-    const running = runs.find((run) => !run.finished && now - run.startedAt <= runTimeout.milliseconds);
+    const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
     if (!running) return runs;
+    if (awaited === undefined)
+      say(`waiting for the app's own ingest to finish (run ${running.id}, ${running.trigger})`);
+    else if (awaited !== running.id) return undefined;
+    awaited = running.id;
     if (clock() - began > runTimeout.milliseconds)
       throw new ProblemError(
         "ingest-busy",
@@ -89,8 +94,6 @@ export async function whenIdle(
         `the app's ingest has been busy for ${runTimeout} (run ${running.id}, ${running.trigger}), so no backfill could begin; ` +
           `look at GET /ops/ingestion/runs?source_type=bingx, and repeat this command: it continues where it stopped`,
       );
-    if (!told) say(`waiting for the app's own ingest to finish (run ${running.id}, ${running.trigger})`);
-    told = true;
     await wait(IDLE_LOOK_EVERY);
   }
 }
