@@ -85,6 +85,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
     TaskGroups: [{ Constraints: [{ LTarget: "${node.unique.name}", Operand: "!=", RTarget: "server-1" }] }],
   },
   "/v1/job/gvfx-backup-stream/allocations": [death("stream-of-2", "node-2", 6, "running")],
+  "/v1/allocations": [],
   "/v1/nodes": [
     ["node-1", "ready"],
     ["node-2", "ready"],

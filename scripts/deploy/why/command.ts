@@ -7,14 +7,16 @@ import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { commandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
+import { NomadClient } from "../../systems/nomad/client";
 import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
 import { formatFailedDeployment, findFailedDeployment } from "../../systems/nomad/failed-deployments";
+import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 
 export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createActionFactory(environment, io);
   return declareExitCodes(new Command("why"), { onError: EXIT.failed })
     .description(
-      "show why a job's latest deployment failed (version, allocations, events, health checks), and which system jobs are down on a node",
+      "show why a job's latest deployment failed (version, allocations, events, health checks), which system jobs are down on a node, and which tasks ran out of memory",
     )
     .argument("[job...]", "jobs to check (default: all)")
     .addHelpText(
@@ -24,16 +26,21 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
     )
     .action(
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
-        const nomad = new NomadApi(connection.nomad("reader"));
-        const asked = jobs.length > 0 ? jobs : jobsOf(env);
-        const [deployments, deaths] = await Promise.all([
+        const endpoint = connection.nomad("reader");
+        const nomad = new NomadApi(endpoint);
+        const asked: readonly string[] = jobs.length > 0 ? jobs : jobsOf(env);
+        const [deployments, deaths, allocations] = await Promise.all([
           Promise.all(asked.map((job) => findFailedDeployment(nomad, job))),
           Promise.all(asked.map((job) => findDeadAllocations(nomad, job))),
+          new NomadClient(endpoint).allocations(),
         ]);
         const failures = deployments.filter((failure) => failure !== undefined);
         const dead = deaths.flat();
         for (const failure of failures) write(formatFailedDeployment(failure, commandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
+        // A run of a periodic job has the id <job>/periodic-<time>.
+        const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));
+        for (const line of formatRecentOomKills(ofAsked, new Date())) write(line);
         if (failures.length + dead.length > 0) return EXIT.failed;
         write("no job's latest deployment failed, and no system job is down");
         return EXIT.ok;

@@ -1,4 +1,5 @@
 /** Past events, from what Nomad still knows: nodes that were away, jobs without a running copy, and deploys. Pure. */
+import { formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
 import { groupBy } from "../../command/collections";
 
@@ -9,8 +10,8 @@ export interface HistoryEvent {
   readonly until?: number;
   /** A node, a job, or some. */
   readonly who: string;
-  readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said";
-  /** The node that took over, why a deploy failed, or the text of a message. */
+  readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said" | "killed";
+  /** The node that took over, why a deploy failed or a task was killed, or the text of a message. */
   readonly then?: string;
 }
 
@@ -38,7 +39,13 @@ export function listEvents(past: NomadHistory, since: number, now: number): Hist
       ...(gap.then ? { then: gap.then } : {}),
     })),
   );
-  return [...nodes, ...jobs, ...deploys(past)]
+  const kills = (past.oomKills ?? []).map((kill): HistoryEvent => ({
+    at: kill.at,
+    who: kill.job,
+    what: "killed",
+    then: `on ${kill.node}, ${formatOomKill(kill)}`,
+  }));
+  return [...nodes, ...kills, ...jobs, ...deploys(past)]
     .filter(({ at, until }) => (until ?? at) >= since)
     .sort((a, b) => a.at - b.at);
 }

@@ -55,6 +55,7 @@ function wordsOf({ at, until, what, then }: HistoryEvent, now: number): string {
       return `deploy failed: ${then}`;
     case "alert":
       return `alert ${then} ${lasted}`;
+    case "killed":
     case "said":
       return then ?? "";
   }

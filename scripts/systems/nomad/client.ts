@@ -1,5 +1,6 @@
 /** Cluster and job status. Reads are stale, so they work without a leader. */
 import { z } from "zod";
+import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
 
@@ -32,7 +33,7 @@ export interface NomadTask {
   readonly state: "pending" | "running" | "dead";
   readonly failed: boolean;
   readonly restarts: number;
-  /** What happened to it last. */
+  /** Its last event, or the out-of-memory kill after which it has not started again. */
   readonly lastEvent: string;
 }
 
@@ -47,6 +48,8 @@ export interface NomadAllocation {
   readonly status: string;
   readonly tasks: readonly NomadTask[];
   readonly createdAt: number;
+  /** @default none */
+  readonly oomKills?: readonly OomKill[];
 }
 
 const peersSchema = z.object({
@@ -137,23 +140,30 @@ export class NomadClient {
     const list = allocationsSchema.parse(
       await this.get(`/v1/allocations?stale&task_states=true`, "Nomad's allocations"),
     );
-    return list.map((it) => ({
-      id: it.ID,
-      jobId: it.JobID,
-      group: it.TaskGroup,
-      version: it.JobVersion,
-      node: it.NodeName,
-      desired: it.DesiredStatus,
-      status: it.ClientStatus,
-      createdAt: it.CreateTime,
-      tasks: Object.entries(it.TaskStates ?? {}).map(([name, state]) => ({
-        name,
-        state: taskStateSchema.parse(state.State),
-        failed: state.Failed,
-        restarts: state.Restarts,
-        lastEvent: state.Events?.map(formatTaskEvent).at(-1) ?? "",
-      })),
-    }));
+    return list.map((it) => {
+      const oomKills = findOomKills(it);
+      const causes = new Map(
+        oomKills.filter(({ restarted }) => !restarted).map((kill) => [kill.task, formatOomKill(kill)]),
+      );
+      return {
+        id: it.ID,
+        jobId: it.JobID,
+        group: it.TaskGroup,
+        version: it.JobVersion,
+        node: it.NodeName,
+        desired: it.DesiredStatus,
+        status: it.ClientStatus,
+        createdAt: it.CreateTime,
+        tasks: Object.entries(it.TaskStates ?? {}).map(([name, state]) => ({
+          name,
+          state: taskStateSchema.parse(state.State),
+          failed: state.Failed,
+          restarts: state.Restarts,
+          lastEvent: causes.get(name) ?? state.Events?.map(formatTaskEvent).at(-1) ?? "",
+        })),
+        ...(oomKills.length > 0 && { oomKills }),
+      };
+    });
   }
 
   /** Restarts an allocation's tasks in place. */

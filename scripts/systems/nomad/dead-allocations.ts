@@ -3,6 +3,7 @@
  * (docs/decisions/0011-system-jobs.md); the guardian does, where it runs.
  */
 import { z } from "zod";
+import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type Allocation } from "./schemas";
 
@@ -66,7 +67,7 @@ export async function findDeadAllocations(nomad: NomadApi, job: string): Promise
         .sort((a, b) => b.CreateIndex - a.CreateIndex);
       return newest && ACTIVE_STATUSES.has(newest.ClientStatus)
         ? []
-        : [{ job, id: newest?.ID, node: node.Name, reason: formatReason(newest?.TaskStates ?? {}) }];
+        : [{ job, id: newest?.ID, node: node.Name, reason: formatReason(newest) }];
     });
 }
 
@@ -80,8 +81,10 @@ export function formatDeadAllocation({ job, id, node, reason }: DeadAllocation, 
   ].join("\n");
 }
 
-function formatReason(states: NonNullable<Allocation["TaskStates"]>): string {
-  const [first] = Object.entries(states).flatMap(([task, { Events }]) =>
+function formatReason(allocation: Allocation | undefined): string {
+  const kill = allocation && findOomKills(allocation).find(({ restarted }) => !restarted);
+  if (kill) return formatOomKill(kill);
+  const [first] = Object.entries(allocation?.TaskStates ?? {}).flatMap(([task, { Events }]) =>
     (Events ?? []).slice(-1).map((event) => `${task}: ${formatTaskEvent(event)}`),
   );
   return first ?? "Nomad reports no reason";

@@ -1,5 +1,6 @@
 /** Why a deployment of a job failed: version, allocation, what happened, and the check that it had to pass. */
 import { z } from "zod";
+import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadApi } from "./api";
 import { allocationsSchema, deploymentSchema, formatTaskEvent } from "./schemas";
 
@@ -8,6 +9,7 @@ export interface FailedAllocation {
   readonly node: string;
   /** Task events, oldest first. */
   readonly events: readonly string[];
+  readonly oomKills: readonly OomKill[];
 }
 
 export interface FailedDeployment {
@@ -104,6 +106,7 @@ export async function findFailedDeployment(
       .map((a) => ({
         id: a.ID,
         node: a.NodeName,
+        oomKills: findOomKills(a),
         events: Object.entries(a.TaskStates ?? {}).flatMap(([task, { Events }]) =>
           (Events ?? [])
             .filter(({ Type }) => !ROUTINE.has(Type))
@@ -123,9 +126,10 @@ export function formatFailedDeployment(
     `${job} version ${version} failed to deploy: ${description}`,
     ...images.map((image) => `  image ${image}`),
     ...checks.map((check) => `  health check: ${check}`),
-    ...allocations.flatMap(({ id, node, events }) => [
+    ...allocations.flatMap(({ id, node, events, oomKills }) => [
       `  allocation ${id.slice(0, 8)} on ${node}:`,
       ...events.map((event) => `    ${event}`),
+      ...new Set(oomKills.map((kill) => `    ${formatOomKill(kill)}`)),
     ]),
     ...(allocations.length > 0 ? [`  logs: ${logs(job, allocations[0].id)}`] : []),
   ].join("\n");

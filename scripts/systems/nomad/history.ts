@@ -1,5 +1,6 @@
 /** Nomad's history. It keeps terminal allocations and deployments for three days, and ten events per node. */
 import { z } from "zod";
+import { findOomKills, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadApi } from "./api";
 import { allocationsSchema, nodesSchema, deploymentSchema } from "./schemas";
 
@@ -35,6 +36,8 @@ export interface NomadHistory {
   /** Of jobs that run until they are stopped. */
   readonly allocations: readonly PastAllocation[];
   readonly deployments: readonly PastDeployment[];
+  /** Of every job, batch jobs included. @default none */
+  readonly oomKills?: readonly OomKill[];
 }
 
 /** Nomad reports an unset time as year 1. */
@@ -62,13 +65,13 @@ export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
         }),
       ),
     ),
-    api.read("/v1/allocations?stale&task_states=true", "Nomad's allocations"),
+    api.read("/v1/allocations?stale&task_states=true", "Nomad's allocations").then(allocationsSchema.parse),
     api.read("/v1/deployments?stale", "Nomad's deployments"),
   ]);
   return {
     nodes,
-    allocations: allocationsSchema
-      .parse(allocations)
+    oomKills: allocations.flatMap(findOomKills),
+    allocations: allocations
       .filter(({ JobType }) => JobType === "service" || JobType === "system")
       .map((it) => ({
         job: it.JobID,

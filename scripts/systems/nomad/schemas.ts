@@ -1,7 +1,12 @@
 /** The objects in Nomad's list responses. Numeric times are nanoseconds since the epoch. */
 import { z } from "zod";
 
-const eventSchema = z.object({ Type: z.string(), Time: z.number(), DisplayMessage: z.string().optional() });
+const eventSchema = z.object({
+  Type: z.string(),
+  Time: z.number(),
+  DisplayMessage: z.string().optional(),
+  Details: z.record(z.string(), z.string()).nullish(),
+});
 const taskStateSchema = z.object({
   State: z.string(),
   Failed: z.boolean(),
