@@ -141,6 +141,16 @@ test.each<[string, PlatformStatus, RegExp, string]>([
   expect(problems).toContainEqual({ what: expect.stringMatching(what), help: command });
 });
 
+test("an out-of-memory kill of a task that runs again is shown with the field to raise", () => {
+  const field = "resources.api.memoryMax";
+  const kill = { job: "gvfx-api", task: "api", allocation: "a", node: "server-1", at: NOW.getTime(), field };
+  const allocation = { id: "a", jobId: kill.job, group: "api", version: 0, node: kill.node, createdAt: 0, tasks: [] };
+  const oomKills = [{ ...kill, confirmed: true, restarted: true }];
+  const allocations = [{ ...allocation, desired: "run", status: "running", oomKills }];
+  const jobs = [{ id: kill.job, job: undefined, allocations }];
+  expect(statusText({ ...status(), nomad: { value: { servers: [], nodes: [], jobs } } })).toContain(field);
+});
+
 test("a first backup is no problem until it is due", () => {
   const problems = (firstDue: Date) =>
     status({}, { backup: { value: [{ ...backup, since: undefined, firstDue }] } }).problems;

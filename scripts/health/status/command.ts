@@ -11,6 +11,7 @@ import { parseDuration } from "../../command/options";
 import type { Connection } from "../../systems/connection";
 import { NomadApi } from "../../systems/nomad/api";
 import { readNomadHistory, type NomadHistory } from "../../systems/nomad/history";
+import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { listEvents } from "../history/events";
 import { historyText } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
@@ -99,6 +100,8 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
 
 export function statusText(status: PlatformStatus): string {
   const { environment, at, jobs, ages, ends, problems, unasked, vaultName } = status;
+  const allocations = "value" in status.nomad ? status.nomad.value.jobs.flatMap((job) => job.allocations) : [];
+  const kills = formatRecentOomKills(allocations, at);
   return [
     ...alarmText(status),
     ...haltText(status.trading),
@@ -107,6 +110,7 @@ export function statusText(status: PlatformStatus): string {
     ...clusterText(status, vaultName),
     ...claimsText(status.claims),
     ...jobsText(jobs),
+    ...(kills.length === 0 ? [] : ["", ...kills]),
     ...recoveryText(status.continuousBackup, status.kit),
     ...momentsText(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
