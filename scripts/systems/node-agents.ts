@@ -41,6 +41,8 @@ export type NomadAgent = z.infer<typeof nomadSelfSchema>["config"] & {
 export interface NodeFacts {
   /** As release archives name it. */
   readonly architecture: "amd64" | "arm64";
+  /** Total memory; undefined when it could not be read. */
+  readonly memoryMib: number | undefined;
   readonly consul: ConsulAgent | undefined;
   readonly nomad: NomadAgent | undefined;
   /** A Docker config file on the node with an entry for the registry. */
@@ -91,6 +93,7 @@ const script = (...lines: readonly string[]): string =>
 export function nodeScript(address: string, registryHost: string, variables: Variables): string {
   return script(
     'echo "system $(uname -s) $(uname -m)"',
+    `awk '$1 == "MemTotal:" { print "memory", int($2 / 1024) }' /proc/meminfo 2>/dev/null`,
     "command -v curl >/dev/null || echo no-curl",
     `for mark in owner nomad consul; do [ ! -e ${ROLLOUT_STATE}/$mark ] || echo managed; done`,
     // An agent in a container with its own network is not the node's.
@@ -132,6 +135,7 @@ export function parseNodeFacts(node: string, lines: readonly string[]): NodeFact
   const nomad = readAgent(node, fields, "nomad", nomadSelfSchema, nomadClientsSchema);
   return {
     architecture: ARCHITECTURES[machine],
+    memoryMib: Number(fields.get("memory")?.[0]) || undefined,
     consul: readConsul(node, fields),
     nomad: nomad && { ...nomad.self.config, clients: nomad.cluster },
     registryCredentials: fields.get("registry")?.[0],
