@@ -283,3 +283,17 @@ test("a legacy host that denies the login does not hold up the first deploy", as
   });
   expect([env.legacy.checkout, env.dataMove.app]).toEqual(["app", undefined]);
 });
+
+test.each([
+  ["both large", [64_000, 64_000], [], ["4GiB", "32GiB"]],
+  ["a smaller data node", [32_000, 64_000], [], ["4GiB", "15GiB"]],
+  ["a smaller second node", [64_000, 32_000], [], ["4GiB", "21GiB"]],
+  ["both small", [16_000, 16_000], [], ["2GiB", "8GiB"]],
+  ["one unreadable", [64_000, 0], [], ["2GiB", "8GiB"]],
+  ["a limit given with --set", [64_000, 64_000], ["--set", "resources.rlService.memoryMax=6GiB"], ["4GiB", "6GiB"]],
+])("memory limits fit the app nodes: %s", async (_title, totals, flags, limits) => {
+  for (const [i, total] of totals.entries()) machines[i].memoryMib = total;
+  const { api, rlService } = (await initialized([...ALL, ...flags])).resources;
+  expect([api.memoryMax, rlService.memoryMax].map(String)).toEqual(limits);
+  expect([api.memory, rlService.memory].map(String)).toEqual(["1GiB", "4GiB"]);
+});

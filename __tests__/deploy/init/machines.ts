@@ -1,5 +1,5 @@
 /**
- * Doubles of an operator's machines. Init's real scripts run in a local shell, with doubles of uname, ps and curl.
+ * Doubles of an operator's machines. Init's real scripts run in a local shell, with doubles of uname, ps, curl and /proc/meminfo.
  * The answers are subsets of what Consul 1.21.4, Nomad 2.0.5 and Tailscale's ipnstate.Status give.
  */
 import { execFileSync } from "node:child_process";
@@ -14,6 +14,7 @@ export interface Machine {
   name: string;
   address: string;
   architecture: string;
+  memoryMib: number;
   keyTypes: string[];
   processes: string[];
   /** By URL. Consul's /v1/agent/self needs TOKEN. */
@@ -59,6 +60,7 @@ export function existingMachines(): Machine[] {
     name,
     address: `100.80.0.${i + 1}`,
     architecture: "x86_64",
+    memoryMib: 16_000,
     keyTypes: i < 3 ? ["ssh-ed25519", "ssh-rsa", "ecdsa-sha2-nistp256"] : ["ssh-ed25519"],
     processes: [],
     answers:
@@ -108,7 +110,7 @@ export function sourcesFor(machines: readonly Machine[], home: string, logins: s
         ...at(host).keyTypes.map((type) => `${host} ${hostKey(type, at(host).name)}`),
       ].join("\n"),
     async script({ host }, script) {
-      const { name, architecture, processes, answers } = at(host);
+      const { name, architecture, memoryMib, processes, answers } = at(host);
       logins.push(name);
       const bin = mkdtempSync(join(home, ".bin-"));
       write(join(bin, "curl"), CURL);
@@ -117,8 +119,10 @@ export function sourcesFor(machines: readonly Machine[], home: string, logins: s
       write(join(bin, "ps"), `#!/bin/sh\nif [ "$1" != -e ]; then echo 1; exit; fi\n${listed}\n`);
       for (const [url, answer] of Object.entries(answers))
         write(join(bin, url.replace(/[^a-z0-9]/g, "_")), JSON.stringify(answer));
+      write(join(bin, "meminfo"), `MemTotal:       ${memoryMib * 1_024} kB\nMemFree:         1024 kB\n`);
+      const input = script.replace("/proc/meminfo", `'${join(bin, "meminfo")}'`);
       const env = { HOME: home, PATH: `${bin}:${process.env.PATH}` };
-      return execFileSync("sh", ["-s"], { input: script, cwd: home, env, encoding: "utf8" }).split("\n");
+      return execFileSync("sh", ["-s"], { input, cwd: home, env, encoding: "utf8" }).split("\n");
     },
     download: async (url) =>
       ["amd64", "arm64"]

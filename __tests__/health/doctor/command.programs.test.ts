@@ -313,7 +313,9 @@ describe("nodes that cannot be logged in to", () => {
     expect(ssh.mend).toContain("cat /etc/ssh/ssh_host_ecdsa_key.pub");
     expect(rest.length).toBeGreaterThan(10);
     expect(new Set(rest.map((check) => check.verdict))).toEqual(new Set(["inconclusive"]));
-    expect(notPassed(report).filter((line) => !/^(server-1|tailnet\.ssh)\b/.test(line))).toEqual([]);
+    expect(
+      notPassed(report).filter((line) => !/^(server-1|tailnet\.ssh|app\.memory: inconclusive)\b/.test(line)),
+    ).toEqual([]);
     expect(report.status).toBe(1);
   });
 

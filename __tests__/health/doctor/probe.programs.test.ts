@@ -59,6 +59,7 @@ test("says what the node is", async () => {
   expect(facts).toMatchObject({
     system: "Linux",
     architecture: "x86_64",
+    memoryMib: 64_000,
     login: "deploy",
     root: true,
     synchronized: true,

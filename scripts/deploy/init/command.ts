@@ -17,6 +17,7 @@ import { runScript } from "../../systems/ssh";
 import { machineReport, type RunProgram } from "../preview/machine";
 import { discover, type Sources } from "./discover";
 import { sshKeyscan } from "./host-keys";
+import { fitMemoryLimits } from "./memory";
 import { applyOverrides, parseOverride, type Override } from "./overrides";
 import { Interview, QUESTIONS, type Answers, type Prompt } from "./questions";
 import { download } from "./releases";
@@ -80,7 +81,7 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
   const interview = new Interview(options, dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined));
   const notes: string[] = [];
   try {
-    const found = await discover({
+    const { file: found, memoryMib } = await discover({
       tailscale: tailscaleCli(withoutCredentials(variables)),
       keyScan: sshKeyscan,
       script: (target, script) =>
@@ -102,7 +103,9 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
     });
     // An installed package's own lock file would be lost with node_modules.
     const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
-    const file = applyOverrides({ ...found, images }, overrides);
+    const build = (changes: readonly Override[]): EnvironmentFile => applyOverrides({ ...found, images }, changes);
+    const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
+    const file = build([...limits, ...overrides]);
     const environment = validate(name, file);
     const source = renderSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
     writeFileSync(path, source, { flag: "wx" });

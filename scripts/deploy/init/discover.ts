@@ -63,7 +63,13 @@ export interface Discovery extends Sources {
 /** The migration plan's tag names. Only one environment in a tailnet can have them. */
 const PLAN_TAGS = { server: "tag:nomad-server", client: "tag:nomad-client", app: "tag:gvfx-app", db: "tag:gvfx-db" };
 
-export async function discover(context: Discovery): Promise<EnvironmentFile> {
+export interface Discovered {
+  readonly file: EnvironmentFile;
+  /** Memory of each app node; undefined where it could not be read. */
+  readonly memoryMib: readonly (number | undefined)[];
+}
+
+export async function discover(context: Discovery): Promise<Discovered> {
   const { name, interview, variables, say } = context;
   interview.requireAnswerable(["nodes", "witness", "legacy", "registry"]);
   const tailnet = await readTailnet(context.tailscale);
@@ -106,7 +112,7 @@ export async function discover(context: Discovery): Promise<EnvironmentFile> {
   }));
   const legacy = machines[3].device;
   const legacyNode = [first, second].find(({ tailnetAddress }) => tailnetAddress === legacy.address)?.name;
-  return {
+  const file: EnvironmentFile = {
     name,
     versions,
     nodes: [first, second],
@@ -131,6 +137,7 @@ export async function discover(context: Discovery): Promise<EnvironmentFile> {
     },
     dataMove: checkout?.dataMove.app || checkout?.dataMove.timescale ? checkout.dataMove : undefined,
   };
+  return { file, memoryMib: nodes.slice(0, 2).map(({ memoryMib }) => memoryMib) };
 }
 
 async function logIn({ script }: Discovery, target: SshTarget, text: string): Promise<string[]> {

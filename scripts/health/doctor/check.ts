@@ -13,6 +13,17 @@ export interface Check {
   run(context: DoctorContext): Promise<Outcome>;
 }
 
+/** A pass that deserves attention. It changes neither the verdict nor the exit status. */
+export type Warning = Extract<Outcome, { verdict: "pass" }> & { readonly warning: true; readonly mend: string };
+
+export function warn(detail: string, mend: string): Warning {
+  return { verdict: "pass", warning: true, detail, mend };
+}
+
+export function isWarning(outcome: Outcome): outcome is Warning {
+  return "warning" in outcome;
+}
+
 export interface CheckScope {
   /** Adds what only a deploy needs: its tools, its rights in the tailnet and the adoption. @default false */
   readonly forDeploy?: boolean;

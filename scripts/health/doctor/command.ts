@@ -14,6 +14,7 @@ import { adoptionChecks } from "./checks/adoption";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
 import { imageChecks } from "./checks/images";
+import { memoryCheck } from "./checks/memory";
 import { nodeChecks } from "./checks/nodes";
 import { registryChecks } from "./checks/registry";
 import { tailnetChecks } from "./checks/tailnet";
@@ -46,6 +47,7 @@ export interface DoctorDependencies extends CommandIo {
 export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
   return [
     ...nodeChecks(env),
+    memoryCheck(env),
     ...(scope.forDeploy ? adoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),
@@ -128,4 +130,4 @@ Reads these environment variables. Checks that need a missing one are inconclusi
 Nodes are reached by ssh with your own keys and agent. On each node, a file of 400 KiB
 is written and removed to time the disk; nothing else is changed.
 
-Exit status: 0 all passed, 1 any failed, 3 inconclusive.`;
+Exit status: 0 all passed (warnings included), 1 any failed, 3 inconclusive.`;

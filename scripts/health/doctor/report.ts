@@ -1,8 +1,9 @@
 /** Results for people and for programs. */
 import { verdictOf } from "../acceptance/result";
 import { groupBy } from "../../command/collections";
+import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
-import type { NotChecked } from "./check";
+import { isWarning, type NotChecked } from "./check";
 import type { Verdict } from "../../command/outcome";
 import { type Result } from "./runner";
 
@@ -30,12 +31,13 @@ export function textReport(environment: string, results: readonly Result[], notC
 
 function targetLines(results: readonly Result[], width: number): string[] {
   const mendOf = (result: Result | undefined): string | undefined =>
-    result && result.outcome.verdict !== "pass" ? result.outcome.mend : undefined;
+    result && (result.outcome.verdict !== "pass" || isWarning(result.outcome)) ? result.outcome.mend : undefined;
   return results.flatMap((result, i) => {
     const { check, outcome } = result;
     const mend = mendOf(result);
     const detail = outcome.detail.replaceAll("\n", "\n      ");
-    const line = `  ${formatVerdict(outcome.verdict)}  ${check.title.padEnd(width)}  ${detail}`;
+    const mark = isWarning(outcome) ? "! warning".padEnd(formatVerdict("pass").length) : formatVerdict(outcome.verdict);
+    const line = `  ${mark}  ${check.title.padEnd(width)}  ${detail}`;
     return mend !== undefined && mend !== mendOf(results[i + 1]) ? [line, formatFix(mend)] : [line];
   });
 }
@@ -53,7 +55,8 @@ function summary(results: readonly Result[]): string {
     fail: "fix the failures before you deploy foundation",
     inconclusive: "nothing failed, but some checks could not run",
   }[verdictOf(results)];
-  return `${results.length} checks: ${pass} passed, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
+  const warnings = results.filter(({ outcome }) => isWarning(outcome)).length;
+  return `${results.length} checks: ${pass} passed${warnings > 0 ? ` (${pluralize(warnings, "warning")})` : ""}, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
 }
 
 function counts(results: readonly Result[]): Record<Verdict, number> {

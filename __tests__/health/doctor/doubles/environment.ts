@@ -32,6 +32,11 @@ export function doubledEnvironment({ consul, vault, registry, files }: Addresses
       volumesRoot: at(node.volumesRoot),
       ssh: { ...node.ssh, host: node.name, hostKey: NODE_HOST_KEY },
     })),
+    resources: {
+      ...env.resources,
+      api: { ...env.resources.api, memoryMax: Size.gibibytes(4) },
+      rlService: { ...env.resources.rlService, memoryMax: Size.gibibytes(32) },
+    },
     // The tests' own machine may be small.
     dataMove: { ...env.dataMove, room: Size.mebibytes(1) },
     nomad: { ...env.nomad, dataDir: at(env.nomad.dataDir) },

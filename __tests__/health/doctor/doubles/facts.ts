@@ -34,6 +34,7 @@ export const goodFacts: NodeFacts = {
   clock: { milliseconds: 3, uncertainty: 2 },
   system: "Linux",
   architecture: "x86_64",
+  memoryMib: 64_000,
   login: "deploy",
   root: true,
   synchronized: true,

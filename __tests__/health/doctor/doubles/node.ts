@@ -148,6 +148,7 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
       ? `shift; GVFX_BECAME_ROOT=1 SUDO_USER=deploy exec "$@"`
       : "echo 'sudo: a password is required' >&2; exit 1",
     uname: `case $1 in -s) echo Linux ;; -m) echo ${state.architecture} ;; esac`,
+    awk: `${rest}\ncase $2 in /proc/meminfo) printf 'MemTotal:       65536000 kB\\nMemFree: 1024 kB\\n' | awk "$1" ;; *) exec awk "$@" ;; esac`,
     systemctl: "exit 0",
     ps: "echo 1",
     nft: `echo '{"nftables":[]}'`,

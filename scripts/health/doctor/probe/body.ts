@@ -27,6 +27,7 @@ clock() {
 machine() {
   say system "$(uname -s)"
   say architecture "$(uname -m)"
+  say memory "$(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo 2>/dev/null)"
   say login "$(printf '%s' "$SUDO_USER" | grep . || id -un)"
   if [ "$(id -u)" -eq 0 ]; then say root yes; else say root no; fi
   # A container has its host's clock, and no time service.

@@ -62,6 +62,8 @@ export interface NodeFacts {
   readonly clock: ClockOffset | undefined;
   readonly system: string;
   readonly architecture: string;
+  /** Total memory; undefined when it could not be read. */
+  readonly memoryMib: number | undefined;
   readonly login: string;
   /** What the login shell printed before the script ran. */
   readonly startupOutput?: string;

@@ -21,6 +21,7 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
     clock,
     system: one("system") ?? "",
     architecture: one("architecture") ?? "",
+    memoryMib: Math.floor(Number(one("memory")) / 1_024) || undefined,
     login: one("login") ?? "",
     root: one("root") === "yes",
     synchronized: { yes: true, no: false }[one("synchronized") ?? ""],

@@ -1,0 +1,36 @@
+import { isWarning } from "../../../scripts/health/doctor/check";
+import { memoryCheck, memoryOutcome } from "../../../scripts/health/doctor/checks/memory";
+import type { DoctorContext } from "../../../scripts/health/doctor/context";
+import { planMemory } from "../../../scripts/systems/app/memory-limits";
+import { jsonReport, textReport } from "../../../scripts/health/doctor/report";
+import { expectTranscript } from "../../command/transcript";
+import { doubledEnvironment } from "./doubles/environment";
+import { env, facts } from "./doubles/facts";
+
+const raised = doubledEnvironment();
+
+test.each([
+  ["full limits on large nodes", raised, [64_000, 64_000], false, []],
+  ["full limits at the documented sizes", raised, [49 * 1_024, 43 * 1_024], false, []],
+  ["full limits just below those sizes", raised, [48 * 1_024, 42 * 1_024], true, ["server-1", "server-2"]],
+  ["default limits on large nodes", env, [64_000, 64_000], true, []],
+  ["default limits and a small node", env, [64_000, 16_000], true, ["server-2"]],
+])("%s", (_title, environment, totals, warns, small) => {
+  const outcome = memoryOutcome(environment, totals);
+  expect([outcome.verdict, isWarning(outcome)]).toEqual(["pass", warns]);
+  expect(planMemory(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
+});
+
+test("a warning prints its fix and leaves the verdict a pass", () => {
+  const results = [{ check: memoryCheck(env), outcome: memoryOutcome(env, [32_000, 64_000]) }];
+  expect(JSON.parse(jsonReport(env.name, results, []))).toMatchObject({
+    verdict: "pass",
+    checks: [{ id: "app.memory", verdict: "pass", warning: true }],
+  });
+  expectTranscript("doctor", [], { written: textReport(env.name, results, []), status: 0 }, [], "low memory limits");
+});
+
+test("memory that cannot be read is inconclusive", async () => {
+  const context: Pick<DoctorContext, "facts"> = { facts: async () => facts({ memoryMib: undefined }) };
+  expect(await memoryCheck(env).run(context as DoctorContext)).toMatchObject({ verdict: "inconclusive" });
+});

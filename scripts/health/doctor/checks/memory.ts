@@ -1,0 +1,54 @@
+/** Compares the app's memory limits with what it needs and what the app nodes have. */
+import type { Environment } from "../../../../environments/schema";
+import { inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { warn, type Check } from "../check";
+import { formatMib, planMemory } from "../../../systems/app/memory-limits";
+import { probedNodes } from "../probe/plan";
+
+export function memoryCheck(env: Environment): Check {
+  const nodes = probedNodes(env).filter(({ role }) => role === "app");
+  return {
+    id: "app.memory",
+    target: "app",
+    title: "memory limits",
+    needs: nodes.map(({ user, host, port }) => `ssh ${user}@${host}:${port}`),
+    async run(context) {
+      // Each node's SSH check reports why its facts are missing.
+      const facts = await Promise.all(nodes.map((node) => context.facts(node).catch(() => undefined)));
+      const totalsMib = facts.flatMap((node) => node?.memoryMib ?? []);
+      return totalsMib.length === nodes.length
+        ? memoryOutcome(env, totalsMib)
+        : inconclusive(
+            "not checked: an app node's memory could not be read",
+            "Restore SSH access to the app nodes (see above), and check that /proc/meminfo is readable there",
+          );
+    },
+  };
+}
+
+/** A shortage is only a warning: the need depends on the models and the history that are trained on. */
+export function memoryOutcome(env: Environment, totalsMib: readonly number[]): Outcome {
+  const { limits, smallNodes } = planMemory(env, totalsMib);
+  const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);
+  if (low.length + smallNodes.length === 0)
+    return pass(limits.map(({ key, currentMib }) => `${key} ${formatMib(currentMib)}`).join(", "));
+  const findings = [
+    ...low.map(
+      ({ key, currentMib, neededMib }) =>
+        `${key} is limited to ${formatMib(currentMib)}, and the app's own job has ${formatMib(neededMib)}`,
+    ),
+    ...smallNodes.map(
+      ({ name, totalMib, neededMib }) =>
+        `${name} has ${Math.floor(totalMib / 1_024)}GiB, and needs ${Math.ceil(neededMib / 1_024)}GiB for the full limits`,
+    ),
+  ];
+  const fixes = [
+    ...low
+      .filter(({ currentMib, fittedMib }) => fittedMib > currentMib)
+      .map(({ key, fittedMib }) => `set resources.${key}.memoryMax to "${formatMib(fittedMib)}"`),
+    ...(smallNodes.length > 0
+      ? [`add memory to ${smallNodes.map(({ name }) => name).join(" and ")}, then run gvfx doctor again`]
+      : []),
+  ];
+  return warn(["the app may run out of memory under load, such as training", ...findings].join("\n"), fixes.join("; "));
+}

@@ -1,0 +1,69 @@
+/** The memory limits that the app needs, and how much of them the app nodes can provide. */
+import { Size } from "../../../contracts/units";
+import type { Environment } from "../../../environments/schema";
+
+/** The limits in the app's own Nomad jobs (deploy/nomad in its repository), in the order in which they get spare memory. */
+const APP_NEEDS = [
+  { key: "api", neededMib: 4_096 },
+  { key: "worker", neededMib: 1_536 },
+  { key: "frontend", neededMib: 1_024 },
+  { key: "rlService", neededMib: 32_768 },
+] as const;
+const DATA_PLANE: readonly string[] = ["postgres", "objectstore", "convex"];
+/** Allowance for the jobs that have no `resources` field: backups, the guardian and metrics. */
+const OTHER_JOBS = Size.gibibytes(2);
+const GIB = 1_024;
+
+export interface MemoryLimit {
+  readonly key: (typeof APP_NEEDS)[number]["key"];
+  readonly neededMib: number;
+  readonly currentMib: number;
+  /** As close to `neededMib` as the nodes allow, and never below `currentMib`. */
+  readonly fittedMib: number;
+}
+
+export interface MemoryPlan {
+  readonly limits: readonly MemoryLimit[];
+  /** Nodes that cannot provide the needed limits, with the total memory that would. */
+  readonly smallNodes: readonly { readonly name: string; readonly totalMib: number; readonly neededMib: number }[];
+}
+
+/**
+ * Limits fit if each node can run one replica of every app service at its limit, beside the other jobs' reservations.
+ * @param totalsMib memory of each of `env.nodes`, in their order
+ */
+export function planMemory({ nodes, resources, dataPlane }: Environment, totalsMib: readonly number[]): MemoryPlan {
+  const current = APP_NEEDS.map((need) => {
+    const { memory, memoryMax = memory } = resources[need.key];
+    return { ...need, currentMib: memoryMax.mib };
+  });
+  const usage = nodes.map(({ name, reserved }, i) => {
+    const others = Object.entries(resources)
+      .filter(([key]) => !APP_NEEDS.some((need) => need.key === key))
+      .filter(([key]) => name === dataPlane.node || !DATA_PLANE.includes(key))
+      .map(([, { memory }]) => memory.mib);
+    return { name, totalMib: totalsMib[i], baseMib: reserved.memory.mib + OTHER_JOBS.mib + sum(others) };
+  });
+  let spareMib =
+    Math.min(...usage.map(({ totalMib, baseMib }) => totalMib - baseMib)) - sum(current.map((it) => it.currentMib));
+  const limits = current.map((limit) => {
+    const possibleMib = Math.floor((limit.currentMib + spareMib) / GIB) * GIB;
+    const fittedMib = Math.max(limit.currentMib, Math.min(limit.neededMib, possibleMib));
+    spareMib -= fittedMib - limit.currentMib;
+    return { ...limit, fittedMib };
+  });
+  const appMib = sum(current.map(({ neededMib, currentMib }) => Math.max(neededMib, currentMib)));
+  const smallNodes = usage
+    .map(({ name, totalMib, baseMib }) => ({ name, totalMib, neededMib: baseMib + appMib }))
+    .filter(({ totalMib, neededMib }) => totalMib < neededMib);
+  return { limits, smallNodes };
+}
+
+/** As the environment file writes a size. */
+export function formatMib(mib: number): string {
+  return mib % GIB === 0 ? `${mib / GIB}GiB` : `${mib}MiB`;
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
