@@ -11,7 +11,7 @@ import { environment } from "../jobs/worked-example";
 import { AppDouble, PlatformDouble } from "./platform-double";
 
 const SINCE = "2026-11-26T03:00:00.000Z";
-const MARKED = { enabled: true, reason: `gvfx halt ${SINCE}: bad fills` };
+const MARKED = { enabled: true, reason: `gvfx-halt ${SINCE}: bad fills` };
 const OFF = { enabled: false, reason: null };
 const HALT = ["halt", "--reason", "bad fills"];
 
@@ -132,13 +132,29 @@ describe("halt", () => {
 
   test.each<[string, (count: number) => void]>([
     ["a request in a gateway", (count) => (platform.inFlight = count)],
-    ["a direct order", (count) => (platform.app.placed = Array(count).fill({ created_at: new Date().toISOString() }))],
-  ])("waits for %s, and does not exit with 0 before it ends", async (_name, setInFlight) => {
+    ["an order", (count) => (platform.app.placed = Array(count).fill({ created_at: new Date().toISOString() }))],
+  ])("waits for %s", async (_name, setInFlight) => {
     setInFlight(1);
-    expect(await exitOf([...HALT, "--wait", "100ms"])).toBe(3);
     onProgress = (line) => void (line.startsWith("Waiting") && setTimeout(setInFlight, 100, 0));
     expect(await exitOf(HALT)).toBe(0);
     expect([platform.inFlight, platform.app.placed]).toEqual([0, []]);
+  });
+
+  test("a request that hangs in a gateway is harmless only with the kill switch on and no order pending", async () => {
+    const halt = [...HALT, "--wait", "100ms"];
+    platform.inFlight = 1;
+    expect(await exitOf(halt, "a request hangs")).toBe(0);
+    platform.app.placed = [{ created_at: new Date().toISOString() }];
+    expect(await exitOf(halt)).toBe(3);
+    platform.app.databaseDown = true;
+    expect(await exitOf(halt)).toBe(4);
+  });
+
+  test("a stalled order is in flight, unless a node was lost: then it is reported", async () => {
+    platform.app.placed = [{ created_at: new Date(Date.now() - 40_000).toISOString() }];
+    expect(await exitOf([...HALT, "--wait", "100ms"], "an order is still in flight")).toBe(3);
+    platform.down.add("server-2");
+    expect(await exitOf(HALT, "a lost node left an order")).toBe(0);
   });
 
   test("a trade that a crashed API left behind is not in flight", async () => {

@@ -7,7 +7,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 
 describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   const halt = { since: "2026-11-26T03:00:00.000Z", reason: "it's \\ $(bad) :x 金" };
-  const marked = { enabled: true, reason: `gvfx halt ${halt.since}: ${halt.reason}` };
+  const marked = { enabled: true, reason: `gvfx-halt ${halt.since}: ${halt.reason}` };
   let server: PostgresServer;
   const query = async (input: string) => {
     const args = ["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-p", String(server.port), "-U", "postgres"];
@@ -45,8 +45,8 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   });
 
   test("only recent live trades without an outcome are in flight", async () => {
-    await query(`INSERT INTO trades VALUES ('placed', 'live', now()), ('placed', 'paper', now()), ('filled', 'live', now()),
+    await query(`INSERT INTO trades VALUES ('placed', 'live', now() - interval '60 s'), ('placed', 'paper', now()), ('filled', 'live', now()),
       ('placed', 'live', now() - interval '6 minutes')`);
-    expect((await apply({ kind: "read" })).pendingOrders).toBe(1);
+    expect((await apply({ kind: "read" })).pendingAges).toEqual([expect.closeTo(60, -2)]);
   });
 });

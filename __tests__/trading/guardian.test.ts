@@ -9,7 +9,7 @@ import { API_TOKEN, PlatformDouble } from "./platform-double";
 const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
 const HALTED: HaltRecord = { state: "halted", ...HALT };
 const RESUMED: HaltRecord = { state: "resumed", ...HALT, resumedAt: "2026-11-26T04:00:00.000Z" };
-const MARKED = { enabled: true, reason: `gvfx halt ${HALT.since}: bad fills` };
+const MARKED = { enabled: true, reason: `gvfx-halt ${HALT.since}: bad fills` };
 const OFF = { enabled: false, reason: null };
 
 let platform: PlatformDouble;

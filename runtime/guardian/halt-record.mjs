@@ -15,7 +15,7 @@ export const BREAKER_REASON = "account_risk_circuit_breaker";
 export const FALLBACK_CONFIG = "local-fallback";
 /** The app has one kill switch, and ignores the agent's id. */
 export const KILL_SWITCH_PATH = "/agents/gold-rl-agent/kill-switch";
-export const SWITCH_REASON_PREFIX = "gvfx halt ";
+export const SWITCH_REASON_PREFIX = "gvfx-halt ";
 
 /** @param {HaltRecord} record @returns {string} the key's value */
 export function formatRecord({ state, ...rest }) {

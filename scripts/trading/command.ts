@@ -45,7 +45,7 @@ export function tradingCommand(environment: () => Environment, io: TradingDepend
   add(
     "halt",
     "stop all orders that could open a position, at the gateways and by the app's kill switch",
-    "0 both layers were observed and nothing is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
+    "0 both layers were observed and no order is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
   )
     .option("--reason <text>", "shown in status, the dashboard and the alert", normalizeReason, NO_REASON)
     .addOption(

@@ -5,7 +5,7 @@ import { Duration } from "../../contracts/units";
 import { formatRecord, parseRecord, type HaltRecord } from "../../runtime/guardian/halt-record.mjs";
 import { hedge } from "../command/hedge";
 import type { Connection } from "../systems/connection";
-import { ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
+import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
 
 const HEDGE_AFTER = Duration.ms(300);
 /** Covers a leader election. */
@@ -41,6 +41,8 @@ export function consulHaltStore(connection: Pick<Connection, "env" | "consul">):
       value: await ask(server(address, AbortSignal.any([signal, deadline]))),
     }));
     return hedge(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
+      const denied = errors.find((error) => error instanceof AccessDenied);
+      if (denied) throw new Error(`${denied.message}, and after an upgrade deploy all stacks`);
       throw deadline.aborted ? new Error(`no server responded within ${READ_TIMEOUT}`) : errors[0];
     });
   };

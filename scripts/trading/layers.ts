@@ -28,17 +28,21 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
   }
 }
 
+/** @param interruptedAfter age from which a pending order counts as interrupted instead of in flight. @default never */
 export async function applyToKillSwitch(
   { name: database, clients }: AppDatabase,
   action: KillSwitchAction,
+  interruptedAfter?: Duration,
 ): Promise<KillSwitchState> {
   const deadline = AbortSignal.timeout(KILL_SWITCH_TIMEOUT.milliseconds);
   const attempts = clients.map(
     (client) => (signal: AbortSignal) => client(action, AbortSignal.any([signal, deadline])),
   );
   try {
-    const { enabled, reason, pendingOrders } = await hedge(attempts, HEDGE_AFTER.milliseconds);
-    return { database, state: enabled ? "on" : "off", reason, inFlight: pendingOrders };
+    const { enabled, reason, pendingAges } = await hedge(attempts, HEDGE_AFTER.milliseconds);
+    const interrupted = pendingAges.filter((age) => age >= (interruptedAfter?.seconds ?? Infinity)).length;
+    const orders = { inFlight: pendingAges.length - interrupted, ...(interrupted > 0 && { interrupted }) };
+    return { database, state: enabled ? "on" : "off", reason, ...orders };
   } catch (failure) {
     const errors: unknown[] = (failure as AggregateError).errors;
     if (errors.some((error) => error instanceof NoConfiguration))

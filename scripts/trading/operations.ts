@@ -18,6 +18,11 @@ export interface Timeouts {
 
 const TIMEOUTS: Timeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
+/**
+ * A lost node's trades stay "placed" for ever, and a request to it stays in the other gateway for 20 minutes.
+ * An API that runs finishes an order in about a second.
+ */
+const INTERRUPTED_AFTER = Duration.seconds(30);
 
 export interface HaltOptions {
   /** How long to wait for orders in flight. */
@@ -70,11 +75,17 @@ export async function haltTrading(access: TradingAccess, halt: Halt, options: Ha
   const storing = settle(
     access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...halt })),
   );
+  let nodeIsDown = false;
+  const observeGateway = async (gateway: Gateway): Promise<GatewayState> => {
+    const state = await drainGateway(access, gateway, options);
+    nodeIsDown ||= state.state === "down";
+    return state;
+  };
   const observeGateways = async (): Promise<GatewayState[]> => {
     // Without Consul a gateway cannot change, but it may be halted already.
     if ("error" in (await storing))
       return Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
-    return Promise.all(access.gateways.map((gateway) => drainGateway(access, gateway, options)));
+    return Promise.all(access.gateways.map(observeGateway));
   };
   const enableKillSwitches = async (): Promise<KillSwitchState[]> => {
     const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
@@ -82,7 +93,7 @@ export async function haltTrading(access: TradingAccess, halt: Halt, options: Ha
     const stored = early && "record" in early ? early : undefined;
     const current = findHalt(stored?.record, []) ?? halt;
     const enable = async (database: AppDatabase): Promise<KillSwitchState> => {
-      const state = await drainDatabase(database, current, options);
+      const state = await drainDatabase(database, current, () => nodeIsDown, options);
       // Without Consul, the switch's reason is the only record from which the guardian can complete the halt.
       const unrecorded = state.state === "on" && !parseSwitchReason(state.reason) && "error" in (await storing);
       return unrecorded ? applyToKillSwitch(database, { kind: "enable", halt: current, overwrite: true }) : state;
@@ -113,13 +124,23 @@ function awaitGateway(
 async function drainGateway(access: TradingAccess, gateway: Gateway, options: HaltOptions): Promise<GatewayState> {
   const first = await awaitGateway(access, gateway, "halted", options.timeouts);
   if (first.state === "halted") options.say(`The gateway on ${gateway.node} refuses orders.`);
-  return awaitOrders(first, () => readGateway(access.store, gateway), options);
+  const wait = Duration.ms(Math.min(options.wait.milliseconds, INTERRUPTED_AFTER.milliseconds));
+  return awaitOrders(first, () => readGateway(access.store, gateway), { ...options, wait });
 }
 
-async function drainDatabase(database: AppDatabase, halt: Halt, options: HaltOptions): Promise<KillSwitchState> {
+async function drainDatabase(
+  database: AppDatabase,
+  halt: Halt,
+  nodeIsDown: () => boolean,
+  options: HaltOptions,
+): Promise<KillSwitchState> {
   // Enabled at each check: an order in flight can trip the circuit breaker, which replaces the reason.
   const enable = (): Promise<KillSwitchState> =>
-    applyToKillSwitch(database, { kind: "enable", halt, overwrite: false });
+    applyToKillSwitch(
+      database,
+      { kind: "enable", halt, overwrite: false },
+      nodeIsDown() ? INTERRUPTED_AFTER : undefined,
+    );
   const first = await enable();
   if (first.state === "on") options.say(`The kill switch is on in the ${database.name} database.`);
   return awaitOrders(first, enable, options);

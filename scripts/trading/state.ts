@@ -21,6 +21,8 @@ export interface KillSwitchState {
   readonly reason: string | null;
   /** Live orders that the exchange has not answered or filled. */
   readonly inFlight: number;
+  /** Live orders whose API was lost with its node. The app does not know whether they reached the exchange. */
+  readonly interrupted?: number;
   readonly error?: string;
 }
 
@@ -57,8 +59,9 @@ export function judgeTrading(state: TradingState): Verdict {
   return state.halt && verdict !== "halted" ? "partial" : verdict;
 }
 
-export function hasOrdersInFlight({ gateways, killSwitches }: TradingState): boolean {
-  return [...gateways, ...killSwitches].some(({ inFlight }) => inFlight > 0);
+/** A request in a gateway does not count: it has either stored its trade, which does, or still has to pass the kill switch. */
+export function hasOrdersInFlight({ killSwitches }: TradingState): boolean {
+  return killSwitches.some(({ inFlight }) => inFlight > 0);
 }
 
 export function haltExitCode(state: TradingState): number {

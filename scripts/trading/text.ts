@@ -97,6 +97,13 @@ export function formatHaltResult(state: TradingState): string {
         "Fix: check the exchange's orders, and repeat this command",
       ]
     : ["No order is in flight."];
+  if (state.gateways.some(({ inFlight }) => inFlight > 0))
+    orders.push("The kill switch stops the requests that still wait in a gateway.");
+  const interrupted = state.killSwitches.reduce((sum, { interrupted = 0 }) => sum + interrupted, 0);
+  if (interrupted > 0)
+    orders.push(
+      `The lost node left ${pluralize(interrupted, "order")} without an outcome. The exchange may have executed what the app still lists as "placed".`,
+    );
   return formatReport(state, [...orders, CLOSE_POSITIONS, "To resume: gvfx trading resume"]);
 }
 

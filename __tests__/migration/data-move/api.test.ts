@@ -117,6 +117,14 @@ describe("Consul", () => {
     expect(well.heard[0].headers["x-consul-token"]).toBe("tok");
   });
 
+  test("the halt is read; a cluster of an earlier release has none; an outage is an error", async () => {
+    const readHalt = async (answer: unknown) =>
+      keys((await serve({ "GET /v1/kv/gvfx/trading-halt?consistent": answer })).address).halt();
+    expect(await readHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual({ since: "T", reason: "r" });
+    expect(await readHalt(403)).toBeUndefined();
+    await expect(readHalt(500)).rejects.toThrow("500");
+  });
+
   test("verdict and record are written in one transaction, or taken away in one", async () => {
     const { address, heard } = await serve({ "PUT /v1/txn": {} });
     await keys(address).setEvidence({ verdict: "pass", record: '{"move":"m"}' });

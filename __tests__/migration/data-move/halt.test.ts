@@ -4,7 +4,7 @@ import { MemoryJournal, options } from "./drive";
 import { FakeWorld } from "./fake-world";
 
 const HALT = { since: "2026-02-01T11:00:00.000Z", reason: "bad fills" };
-const MARKED = { enabled: true, reason: `gvfx halt ${HALT.since}: bad fills` };
+const MARKED = { enabled: true, reason: `gvfx-halt ${HALT.since}: bad fills` };
 
 /** @returns every value that the move gives the kill switch */
 function recordSwitches(world: FakeWorld): unknown[] {

@@ -190,6 +190,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       },
       keys: {
         unwritable: async () => [],
+        halt: async () => undefined,
         owners: async () => ({ worker: "legacy", traffic: "legacy" }),
         evidence: async () => evidence,
         setEvidence: async (given) => void (evidence = given),

@@ -286,10 +286,18 @@ export class Machines {
 }
 
 /** The methods of a proxy, which a spread leaves out. */
-const pick = ({ owners, evidence, setEvidence, end, unwritable }: World["keys"]): Omit<World["keys"], "hold"> => ({
+const pick = ({
+  owners,
+  halt,
+  evidence,
+  setEvidence,
+  end,
+  unwritable,
+}: World["keys"]): Omit<World["keys"], "hold"> => ({
   end,
   unwritable,
   owners,
+  halt,
   evidence,
   setEvidence,
 });

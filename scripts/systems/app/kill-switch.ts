@@ -22,10 +22,10 @@ import { agentConfigSchema } from "./trading";
 
 export interface KillSwitchReading extends KillSwitch {
   /**
-   * Live orders without an outcome. The app stores a trade as "placed" before its last check of the switch, and changes
-   * that once the exchange has responded. So this includes every order that passed the switch, whoever requested it.
+   * Age in seconds of each live order without an outcome. The app stores a trade as "placed" before its last check of the
+   * switch, and changes that once the exchange has responded. So every order that passed the switch is included.
    */
-  readonly pendingOrders: number;
+  readonly pendingAges: readonly number[];
 }
 
 export type KillSwitchAction =
@@ -47,7 +47,11 @@ const ORDER_LIFETIME = Duration.minutes(5);
 const TIMEOUTS = { connectTimeout: Duration.seconds(3), responseTimeout: Duration.seconds(6) };
 
 const tradesSchema = z.object({ data: z.array(z.object({ created_at: z.string() })) });
-const readingSchema = z.object({ enabled: z.boolean(), reason: z.string().nullable(), pendingOrders: z.number() });
+const readingSchema = z.object({
+  enabled: z.boolean(),
+  reason: z.string().nullable(),
+  pendingAges: z.array(z.number()),
+});
 
 /** @param side the side that must have answered, if `address` is a gateway. @default any */
 export function apiKillSwitch(
@@ -74,10 +78,10 @@ export function apiKillSwitch(
       await send(KILL_SWITCH_PATH, { enabled: true, reason: formatSwitchReason(action.halt) });
     if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
-    const oldest = Date.now() - ORDER_LIFETIME.milliseconds;
+    const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
     // Last, because the list is also empty when the database fails.
     const after = await read();
-    return { ...after, pendingOrders: data.filter(({ created_at }) => !(Date.parse(created_at) < oldest)).length };
+    return { ...after, pendingAges: ages.filter((age) => age < ORDER_LIFETIME.seconds) };
   };
 }
 
@@ -110,8 +114,9 @@ WHERE id = (SELECT id ${newest}) AND (${condition});`;
 SELECT to_regclass('agent_configurations') IS NOT NULL AS present \\gset
 \\if :present
 ${change}
-SELECT json_build_object('enabled', kill_switch, 'reason', kill_switch_reason, 'pendingOrders', (
-  SELECT count(*) FROM trades WHERE status = 'placed' AND mode = 'live' AND created_at > now() - interval '${ORDER_LIFETIME.seconds} s'
+SELECT json_build_object('enabled', kill_switch, 'reason', kill_switch_reason, 'pendingAges', ARRAY(
+  SELECT extract(epoch FROM now() - created_at) FROM trades
+  WHERE status = 'placed' AND mode = 'live' AND created_at > now() - interval '${ORDER_LIFETIME.seconds} s'
 )) ${newest};
 \\endif`;
 }

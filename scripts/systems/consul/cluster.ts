@@ -17,6 +17,9 @@ const CONNECT_TIMEOUT = Duration.seconds(3);
 /** The token may not read the keys. Consul omits them instead of returning an error. */
 export class KeysHidden extends Error {}
 
+/** The token may not read or write a key. */
+export class AccessDenied extends Error {}
+
 const valueSchema = z
   .string()
   .transform((base64) => Buffer.from(base64, "base64").toString("utf8").trim())
@@ -159,6 +162,6 @@ const wasApplied = (key: string, response: HttpResponse): boolean =>
   requireOk(response, `Consul's key ${key}`).text.trim() === "true";
 
 const accessDenied = (action: string): Error =>
-  new Error(
+  new AccessDenied(
     `the token may not ${action}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
   );

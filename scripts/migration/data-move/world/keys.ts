@@ -1,7 +1,7 @@
 /** The cutover's keys in Consul: who runs the worker, where users land, the trading halt, and the evidence of this gate. */
 import type { KvPaths } from "../../../../contracts/kv";
 import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record.mjs";
-import { ConsulCluster } from "../../../systems/consul/cluster";
+import { AccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-rights";
 import type { Evidence, Keys } from "../world";
@@ -24,7 +24,14 @@ export function consulKeys(
       const [worker, traffic] = await Promise.all([read(paths.workerOwner), read(paths.traffic)]);
       return { worker, traffic };
     },
-    halt: async () => findHalt(parseRecord(await read(paths.tradingHalt)), []),
+    async halt() {
+      const value = await read(paths.tradingHalt).catch((error: unknown) => {
+        // A cluster that an earlier release deployed grants no access to the key, and has no halts.
+        if (!(error instanceof AccessDenied)) throw error;
+        return undefined;
+      });
+      return findHalt(parseRecord(value), []);
+    },
     async evidence(): Promise<Evidence> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
