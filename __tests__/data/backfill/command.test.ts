@@ -203,6 +203,19 @@ describe("backfill", () => {
     transcript("backfill --pairs BTC-USDT --max-batches 4");
   });
 
+  test("--wait repeats the coverage check until the polled feeds have filled their window", async () => {
+    let waits = 0;
+    await gvfx("backfill --pairs BTC-USDT --wait 1m", {
+      wait: async (time) =>
+        void (
+          time.seconds === 15 &&
+          ++waits === 2 &&
+          (await fill("BTC-USDT", (feed) => feed !== "candles" && feed !== "funding"))
+        ),
+    });
+    expect([process.exitCode, waits]).toEqual([0, 2]);
+  });
+
   test("a table that stays empty is status 1, for any answer of the app", async () => {
     platform.network.push("cut");
     const result = JSON.parse(await gvfx("backfill --pairs BTC-USDT --max-batches 4 --json")) as {

@@ -52,6 +52,7 @@ interface Selection {
   readonly pairs?: string;
   readonly gold: boolean;
   readonly side: Side;
+  readonly wait?: Duration;
 }
 
 interface BackfillFlags extends Selection {
@@ -70,21 +71,21 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   } = io;
   const run = createActionFactory(environment, io);
 
+  /** Measures until the coverage passes, or `--wait` has elapsed. */
   const measured = async (
     { env, progress, signal }: CommandContext,
-    { side }: Selection,
+    { side, wait: limit }: Selection,
     pairs: readonly string[],
     opened: BackfillAccess,
   ): Promise<{ readonly report: CoverageReport; readonly path: string }> => {
-    const report = await measureCoverage(opened.data, {
-      environment: env.name,
-      side,
-      pairs,
-      settings: env.coverage,
-      progress,
-      signal,
-    });
-    return { report, path: save(folder(env), report) };
+    const until = clock() + (limit?.milliseconds ?? 0);
+    const options = { environment: env.name, side, pairs, settings: env.coverage, progress, signal };
+    for (;;) {
+      const report = await measureCoverage(opened.data, options);
+      const path = save(folder(env), report);
+      if (report.verdict === "pass" || clock() >= until) return { report, path };
+      await wait(WAIT_EVERY, signal);
+    }
   };
 
   const backfillCommand = select(
@@ -155,28 +156,16 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   const coverageCommand = select(
     new Command("coverage").description("report stored market data by pair and feed: counts, time range and gaps"),
   )
-    .addOption(
-      new Option(
-        "--wait <duration>",
-        "retry for up to this long until all pass, for example 20m after starting the worker",
-      ).argParser(parseDuration),
-    )
     .addHelpText("after", COVERAGE_HELP)
     .action(
       run(
-        async (task, options: Selection & { readonly wait?: Duration }) => {
+        async (task, options: Selection) => {
           const { env, connection, printResult, signal } = task;
           const pairs = selectPairs(env.markets, options);
           const opened = await access(connection, options.side, signal);
-          const until = clock() + (options.wait?.milliseconds ?? 0);
-          for (;;) {
-            const { report, path } = await measured(task, options, pairs, opened);
-            if (report.verdict === "pass" || clock() >= until) {
-              printResult({ ...report, report: path }, () => `${textCoverage(report, env.coverage)}\nReport: ${path}`);
-              return VERDICT_EXIT[report.verdict];
-            }
-            await wait(WAIT_EVERY, signal);
-          }
+          const { report, path } = await measured(task, options, pairs, opened);
+          printResult({ ...report, report: path }, () => `${textCoverage(report, env.coverage)}\nReport: ${path}`);
+          return VERDICT_EXIT[report.verdict];
         },
         { explain, interrupt: { result: "Interrupted. Nothing was changed." } },
       ),
@@ -189,6 +178,11 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
       .option("--pairs <list>", "comma-separated pairs (default: the crypto section)")
       .option("--gold", "include the gold section", false)
       .addOption(new Option("--side <side>", "which side's API and Convex to use").choices(SIDES).default("nomad"))
+      .option(
+        "--wait <duration>",
+        "repeat the coverage check for up to this long until all pass, for example 20m after starting the worker",
+        parseDuration,
+      )
       .option("--json", "print the result as JSON", false);
   }
 }
