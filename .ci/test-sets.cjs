@@ -34,6 +34,7 @@ module.exports = {
     platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
     existing: { script: "test:existing" },
     faults: labSet("egress", "failures", "singleton"),
+    "trading-halt": labSet("trading-halt"),
     recovery: labSet("recovery"),
     data: labSet("backfill", "backup", "move", "pairs"),
     "data-loss": { script: "test:data-loss" },
@@ -44,6 +45,6 @@ module.exports = {
     rotation: labSet("rotation"),
     runbooks: labSet("runbooks"),
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
-    "app-images": labSet("real-app"),
+    "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
   },
 };

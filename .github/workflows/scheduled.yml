@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        set: [programs, platform, existing, faults, recovery, data, data-loss, app-nodes-lost, total-loss, cutover, rollout, rotation, runbooks, app-functions, app-images]
+        set: [programs, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, cutover, rollout, rotation, runbooks, app-functions, app-images]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }

@@ -9,6 +9,7 @@ import { APP_JOBS } from "../../scripts/data/restore/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./backups";
 import { callConvex, readFile } from "./convex-writer";
+import { HaltScenario } from "./halt-scenario";
 import {
   access,
   askApp,
@@ -52,6 +53,11 @@ async function secret(path: string): Promise<Readonly<Record<string, string>>> {
   return (JSON.parse(answer.text) as { data: { data: Record<string, string> } }).data.data;
 }
 
+async function startAndResume(): Promise<void> {
+  await gvfxData(["restore", "--start"]);
+  await new HaltScenario().gvfx("trading resume");
+}
+
 const countTrades = async (): Promise<number> => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
 
 describeUnless(dataTestsMissing(), "backup and restore", () => {
@@ -74,6 +80,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   }, 120_000);
   afterAll(async () => {
     await gvfxData(["restore", "--start"], [0, 1, 2]);
+    await new HaltScenario().gvfx("trading resume", [0, 1, 3, 4]);
     await gvfxData(["restore", "--discard-old", "--confirm", "lab"], [0, 1, 2]);
     await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
     await eventually(120, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
@@ -197,7 +204,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       );
     expect(await appIsStopped()).toEqual([true, true]);
     expect(report.next.join("\n")).toMatch(/data restore --start/);
-    await gvfxData(["restore", "--start"]);
+    await startAndResume();
     expect(await appIsStopped()).toEqual([false, false]);
   }, 600_000);
 
@@ -220,7 +227,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
 
     const report = await json<RestoreReport>(restoreTo(secondBefore));
     expect([report.verdict, report.problems]).toEqual(["proven", []]);
-    await gvfxData(["restore", "--start"]);
+    await startAndResume();
     expect(await askApp("SELECT count(*), max(n), to_regclass('later') FROM dropped")).toEqual(["1001|1001|"]);
     await askApp("DROP TABLE dropped");
 

@@ -1,5 +1,5 @@
 /**
- * The platform's life through the real CLI: deploy, data move, cutover, outages, node loss, restore and rollback.
+ * The platform's life through the real CLI: deploy, data move, cutover, trading halts, outages, node loss, restore and rollback.
  * Run it with `npm run test:lifecycle`. Waits are for recovery only: each safety assertion is made once, on a record.
  */
 import { readFileSync, rmSync } from "node:fs";
@@ -12,6 +12,7 @@ import { movesFolder } from "../../scripts/migration/data-move/journal";
 import type { Side } from "../../scripts/systems/sides";
 import { run, type RunOptions } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
+import { HaltScenario } from "./halt-scenario";
 import {
   askConsul,
   environment,
@@ -111,6 +112,8 @@ function readRollbackCommands(): string[] {
 }
 
 describeUnless(labMissing(), "lifecycle", () => {
+  const trading = new HaltScenario();
+  let haltedAt: Date;
   let workerStoppedAt: Date;
   let consulStoppedAt: Date;
   let consulStartedAt: Date;
@@ -118,7 +121,7 @@ describeUnless(labMissing(), "lifecycle", () => {
 
   afterAll(async () => {
     ended.abort();
-    await recorder?.close();
+    await Promise.all([recorder?.close(), trading.attempts?.stop()]);
   });
 
   step("deploy: legacy runs the worker, and Nomad's stands by", 20, async () => {
@@ -151,8 +154,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectNoClaim();
     await expectOneWorker("legacy");
     // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
-    await runCli("data backfill --gold --fresh", { accept: [0, 1] });
-    await runCli("data coverage --gold --wait 4m");
+    await runCli("data backfill --gold --fresh --wait 4m");
   });
 
   step("cutover: a worker stopped at the start of the watch fails it, and legacy is not retired", 10, async () => {
@@ -191,10 +193,35 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("nomad");
   });
 
-  step("Consul outage: the worker returns without an operator", 10, async () => {
+  step(
+    "halt: no order passes it, through a stale dashboard, the breaker, a gateway restart and a deploy",
+    10,
+    async () => {
+      await trading.start();
+      haltedAt = new Date();
+      expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
+      await trading.closePosition();
+      await trading.saveStaleDashboard();
+      await trading.tripCircuitBreaker();
+      await trading.restartGateways("lifecycle");
+      await gvfx("deploy app cutover --yes");
+      await trading.resume();
+      await awaitHealthy();
+    },
+  );
+
+  check("the halt and the resume send one alert each", 2, () => trading.expectTwoAlerts(haltedAt));
+
+  step("Consul outage: the worker returns without an operator, and the guardian completes a halt", 10, async () => {
+    // An outage that the gateway restart caused must be resolved before this one begins.
+    await eventually(RECOVER_WITHIN_S, async () => {
+      const outages = (await readAlerts(haltedAt)).filter(({ kind }) => kind === "outage");
+      expect(outages.at(-1)?.severity ?? "info").toBe("info");
+    });
     consulStoppedAt = new Date();
     try {
       await gvfx("lab break stop consul");
+      expect(await trading.halt("no-consul")).toMatchObject({ exit: 4, consul: { state: "unknown" } });
       await awaitAlert(consulStoppedAt, WAIT_FOR_PAGE_S, isPageFor("consul"));
     } finally {
       consulStartedAt = new Date();
@@ -202,6 +229,8 @@ describeUnless(labMissing(), "lifecycle", () => {
     }
     await expectOneWorker("nomad");
     await awaitHealthy();
+    await trading.awaitBothLayers("no-consul");
+    await trading.resume();
   });
 
   check("the Consul outage pages within 60 s, names Consul, and resolves once", 5, async () => {
@@ -215,14 +244,22 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect((await readAlerts(consulStartedAt)).filter(isResolution)).toHaveLength(1);
   });
 
-  step("node loss and restore: the data node's runbook finishes", 15, async () => {
+  step("node loss and restore: the data node's runbook finishes, and a halt holds until its resume", 15, async () => {
     await expectOneWorker("nomad");
     const recovered = await loseDataNodeAndRecover({
       afterKill: async (killedAt) => {
         nodeKilledAt = killedAt;
+        expect(await trading.halt("no-postgres")).toMatchObject({
+          exit: 4,
+          gateways: [{}, { state: "halted" }],
+          killSwitches: [{ state: "unknown" }],
+        });
         await awaitAlert(killedAt, WAIT_FOR_PAGE_S, isPageFor(`node:${DATA_NODE}`));
       },
+      beforeResume: () => trading.expectNoOrders(),
     });
+    await trading.awaitOrder();
+    await trading.attempts.stop();
     selected = recovered.environment;
     await expectOneWorker("nomad", DATA_NODE);
   });

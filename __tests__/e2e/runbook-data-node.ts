@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { awaitStream } from "./backups";
-import { apiToken, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy, query } from "./lab-fixture";
+import { askApp, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
+import { askApi } from "./order-attempts";
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
 
@@ -15,15 +16,16 @@ export const RESUME_PAGE = "docs/runbooks/resume-trading.md";
 /** The lab's environment with the edits that the page asks for. */
 export const MOVED = "lab-without-server-1";
 const MOVED_CONVEX = "http://127.0.0.1:23310";
-const MOVED_API = "http://127.0.0.1:28787";
 
 export interface DataNodeLoss {
   /** Runs between the kill and the first step of the runbook. */
   readonly afterKill?: (killedAt: Date) => Promise<void>;
+  /** Runs when the API serves the restored data, and trading is still halted. */
+  readonly beforeResume?: () => Promise<void>;
 }
 
 /** server-1 stays down. @returns GVFX_ENV and Convex's address from then on */
-export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): Promise<{
+export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNodeLoss = {}): Promise<{
   environment: string;
   convexUrl: string;
   /** From the runbook's first action until the API serves the restored data. */
@@ -32,12 +34,10 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
   // As after a cutover: the gateway must lead to the platform's API, not to legacy's.
   await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
   // A row that only the stream holds.
-  const marker = `written at ${new Date().toISOString()}`;
+  const marker = Date.now();
   await eventually(60, async () => {
-    await killSwitch({ enabled: true, reason: marker });
-    expect(await query("data:query", { table: "agent_configurations", filters: [] })).toMatchObject({
-      data: [{ kill_switch_reason: marker }],
-    });
+    await askApi("/agent/config", "PUT", { daily_loss_limit: marker });
+    expect(await askApp("SELECT daily_loss_limit::bigint FROM agent_configurations")).toContain(String(marker));
   });
   await awaitStream();
   await gvfxLab("break", "kill", "server-1");
@@ -71,7 +71,7 @@ export async function loseDataNodeAndRecover({ afterKill }: DataNodeLoss = {}): 
         await untimed(async () => outputs.set("fingerprint", await operator.run(`${GVFX} data fingerprint`)));
       }
       if (step.includes("(resume-trading.md)")) {
-        recoverySeconds = ((await resumeTrading(operator, marker)) - began) / 1_000;
+        recoverySeconds = ((await resumeTrading(operator, marker, beforeResume)) - began) / 1_000;
         process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
       }
       if (step.includes("`CONVEX_URL`")) {
@@ -126,31 +126,18 @@ async function awaitNodeMarkedLost(): Promise<void> {
 }
 
 /** @returns when the API first answered with restored data */
-async function resumeTrading(operator: Operator, marker: string): Promise<number> {
+async function resumeTrading(operator: Operator, marker: number, beforeResume?: () => Promise<void>): Promise<number> {
   let servedAt = Infinity;
   for (const step of stepsIn(operator.section(RESUME_PAGE, "Action"))) {
     await operator.runAll(commandsIn(step));
-    if (step.includes("/kill-switch")) {
-      await eventually(60, async () => expect(await killSwitch()).toEqual({ enabled: true, reason: marker }));
+    if (step.includes("Compare the exchange")) {
+      await eventually(60, async () => expect((await askApi("/agent/config")).body.daily_loss_limit).toBe(marker));
       servedAt = Date.now();
-      expect(JSON.parse(await operator.run(`${GVFX} lease status --json`, { accept: [1] }))).toMatchObject({
-        verdict: "nobody",
-      });
-      await killSwitch({ enabled: true, reason: "restore" });
+      expect(await operator.run(`${GVFX} trading status`, { accept: [0, 4] })).toMatch(/platform kill switch +on$/m);
+      await beforeResume?.();
     }
   }
-  await killSwitch({ enabled: false });
   return servedAt;
-}
-
-/** Sets an agent's kill switch through the API, or reads it. */
-async function killSwitch(set?: { enabled: boolean; reason?: string }): Promise<unknown> {
-  const { status, text } = await request(`${MOVED_API}/agents/gold-agent/kill-switch`, {
-    headers: { authorization: `Bearer ${await apiToken()}`, "content-type": "application/json" },
-    ...(set && { method: "POST", body: JSON.stringify(set) }),
-  });
-  expect(status).toBe(200);
-  return JSON.parse(text);
 }
 
 /** "name rows hash" of each table in a command's output. */

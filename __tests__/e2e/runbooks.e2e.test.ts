@@ -187,11 +187,11 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
   test("all Nomad servers are lost: the snapshot of a backup restores the jobs", async () => {
     const operator = new Operator(MOVED);
     const page = operator.section(SERVERS_LOST_PAGE, "Action");
-    const [halt, , synth, install, fetch, restore, restart, purge, deploy] = stepsIn(page);
+    const [halt, , synth, install, fetch, restore, restart, purge, deploy, , giveLease] = stepsIn(page);
     const old = await nomadJson<{ ID: string; Name: string }[]>("/v1/nodes");
     await backup();
     await operator.logIn(page);
-    await operator.follow(halt);
+    await operator.follow(halt, { accept: [0, 4] });
     // The lab has no S3, so the disks with the data and the backups survive.
     await prepareMachines(operator, ["server-1", "server-2", "witness"], "(nomad|consul)");
     await operator.follow(synth, { accept: [1, 2] });
@@ -205,6 +205,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     for (const { ID } of old) await operator.follow(purge, { values: { NODE_ID: ID } });
     await operator.follow(deploy);
     await operator.follow(operator.section(RESUME_PAGE, "Action"));
+    await operator.follow(giveLease);
     await operator.awaitChecks(commandsIn(operator.section(SERVERS_LOST_PAGE, "Verification")), 240);
   });
 });

@@ -4,9 +4,10 @@ import type { Param, Sql } from "../convex/store/sql";
 import type { Filter, Row, Store } from "./store";
 
 const NUMBER = "double precision";
-const COMMON = { id: "text PRIMARY KEY", created_at: "timestamptz NOT NULL", updated_at: "timestamptz NOT NULL" };
+const WRITTEN = "timestamptz NOT NULL DEFAULT now()";
+const COMMON = { id: "text PRIMARY KEY", created_at: WRITTEN, updated_at: WRITTEN };
 
-/** The app's names and types, for the columns that the double writes. */
+/** All of the app's columns: a rehearsed data move hands these tables to the real API. */
 const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   agent_configurations: {
     ...COMMON,
@@ -36,7 +37,16 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     status: "text",
     mode: "text",
     client_order_id: "text",
+    avg_fill_price: NUMBER,
+    position_size: NUMBER,
+    pnl: NUMBER,
+    pnl_pct: NUMBER,
+    tp_price: NUMBER,
+    sl_price: NUMBER,
     closed_at: "timestamptz",
+    liquidation_price: NUMBER,
+    leverage: NUMBER,
+    margin_type: "text",
   },
 };
 

@@ -16,7 +16,7 @@ const USUAL_PATHS = [
 /** Where it is; undefined where there is none. CHROMIUM_PATH is taken at its word. */
 export const CHROMIUM = process.env.CHROMIUM_PATH ?? USUAL_PATHS.find((path) => existsSync(path));
 
-export function launchChromium(): Promise<Browser> {
+export function launchChromium(extraArguments: readonly string[] = []): Promise<Browser> {
   return chromium.launch({
     executablePath: CHROMIUM,
     args: [
@@ -28,6 +28,7 @@ export function launchChromium(): Promise<Browser> {
       "--disable-background-networking",
       "--disable-component-update",
       "--disable-sync",
+      ...extraArguments,
     ],
   });
 }

@@ -1,5 +1,5 @@
 /**
- * Orders of the worker's own, one a second: the app's worker places none, but "two workers trade twice" is what a
+ * Orders of the worker's own, one a second: the app's worker places none, but "two workers act twice" is what a
  * drill must be able to see. The client order id is made of the job and the second of the clock that all containers
  * share: two workers of one job place the very same order, and the exchange counts it twice.
  */

@@ -1,0 +1,124 @@
+/** No order passes a halt, through each fault. With GVFX_APP_SOURCE, the API and the frontend are the app's own. */
+import { kvPaths } from "../../contracts/kv";
+import { JOBS } from "../../contracts/services";
+import { nodeWithoutData } from "../../environments/schema";
+import { request } from "../../scripts/systems/http";
+import { describeUnless } from "../systems/terraform/terraform";
+import { awaitStream } from "./backups";
+import { HaltScenario } from "./halt-scenario";
+import {
+  askConsul,
+  dataTestsMissing,
+  environment,
+  eventually,
+  gvfxLab,
+  LAB,
+  namespace,
+  setJobStopped,
+} from "./lab-fixture";
+import { askApi } from "./order-attempts";
+import { commandsIn, Operator, stepsIn } from "./runbook";
+import { step } from "./sequence";
+
+const LEGACY_API = "http://127.0.0.1:18788";
+const PROMETHEUS = "http://127.0.0.1:29090";
+const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
+
+describeUnless(dataTestsMissing(), "a trading halt", () => {
+  const scenario = new HaltScenario();
+  const awaitHealthy = () => eventually(300, async () => void (await scenario.gvfx("lab status")));
+  let traffic: string;
+  let beforeHalt: Date;
+
+  afterAll(async () => {
+    await scenario.attempts?.stop();
+    await askConsul(TRAFFIC, { method: "PUT", body: traffic });
+  });
+
+  step("the exchange accepts an order", 6, async () => {
+    traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
+    await askConsul(TRAFFIC, { method: "PUT", body: "nomad" });
+    await scenario.start();
+    await awaitStream();
+    beforeHalt = new Date();
+    await awaitStream();
+  });
+
+  step("the halt sets both layers, legacy's too; status and metrics show it; a position can be closed", 3, async () => {
+    expect(await scenario.halt("first")).toMatchObject({ exit: 0, verdict: "halted" });
+    expect((await askApi("/agent/config", "GET", undefined, LEGACY_API)).body.kill_switch).toBe(true);
+    expect((await scenario.gvfx("status", [0, 1, 3])).output).toMatch(/^TRADING IS HALTED since .* UTC: first$/m);
+    await eventually(60, async () =>
+      expect((await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_trading_halted`)).text).toContain(
+        '"reason":"first"',
+      ),
+    );
+    await scenario.closePosition();
+    await scenario.expectNoOrders();
+  });
+
+  step("it survives a stale dashboard, the circuit breaker, a gateway restart and a deploy", 10, async () => {
+    await scenario.saveStaleDashboard();
+    await scenario.tripCircuitBreaker();
+    await scenario.restartGateways("first");
+    await scenario.gvfx("deploy app cutover --yes");
+    await scenario.gvfx(`secrets restart ${JOBS.api}`);
+    await scenario.expectNoOrders();
+  });
+
+  step("it survives a restore to a time before it, and sends one alert, as does the resume", 15, async () => {
+    await scenario.gvfx(`data restore --in-place --to ${beforeHalt.toISOString()} --confirm ${environment.name}`);
+    expect((await scenario.trading("status")).killSwitches[0]).toMatchObject({ database: "platform", state: "off" });
+    await scenario.gvfx("data restore --start");
+    await scenario.resume();
+    await scenario.expectTwoAlerts(beforeHalt);
+    await awaitHealthy();
+  });
+
+  step("with Postgres down it sets the gateways, and the guardian sets the kill switch", 8, async () => {
+    scenario.attempts.bypassGateway = false;
+    await setJobStopped(JOBS.postgres, true);
+    await eventually(120, async () => expect((await askApi("/agent/config")).body.id).toBe("local-fallback"));
+    const { exit, gateways, killSwitches } = await scenario.halt("no-postgres");
+    await setJobStopped(JOBS.postgres, false);
+    expect([exit, gateways, killSwitches[0]]).toMatchObject([
+      4,
+      [{ state: "halted" }, { state: "halted" }],
+      { state: "unknown" },
+    ]);
+    await scenario.awaitBothLayers("no-postgres");
+    scenario.attempts.bypassGateway = true;
+    await scenario.resume();
+  });
+
+  step("with Consul down it sets the kill switch, and the guardian sets the gateways", 8, async () => {
+    await gvfxLab("break", "stop", "consul");
+    const { exit, consul, killSwitches } = await scenario.halt("no-consul");
+    await gvfxLab("heal");
+    expect([exit, consul, killSwitches[0]]).toMatchObject([4, { state: "unknown" }, { state: "on" }]);
+    await scenario.awaitBothLayers("no-consul");
+    await scenario.resume();
+    await awaitHealthy();
+  });
+
+  step("the runbook halts and resumes, with the operator's tokens", 3, async () => {
+    const operator = new Operator(LAB);
+    await operator.logIn(operator.section("docs/guides/restore.md", "Credentials"));
+    const section = (title: string) => operator.section("docs/runbooks/stop-trading.md", title);
+    await operator.runAll(stepsIn(section("Action")).flatMap(commandsIn));
+    expect(await operator.follow(section("Verification"))).toContain("TRADING IS HALTED");
+    await operator.follow(section("Resume"));
+    await scenario.awaitOrder();
+  });
+
+  step("with a node down it succeeds, and holds through the failover and the node's return", 12, async () => {
+    await gvfxLab("break", "kill", nodeWithoutData(environment).name);
+    const report = await scenario.halt("node-down");
+    await eventually(180, async () => void (await scenario.gvfx("lease status")));
+    await gvfxLab("heal");
+    expect(report).toMatchObject({ exit: 0, gateways: [{ state: "halted" }, { state: "down" }] });
+    await scenario.awaitBothLayers("node-down");
+    await awaitHealthy();
+    await scenario.resume();
+  });
+});
