@@ -219,7 +219,7 @@ export const CONVEX_BUCKETS = {
   S3_STORAGE_SEARCH_BUCKET: "convex-search",
 } as const;
 
-/** Consul KV keys that decide who trades and where users land. Owner and lease are siblings: one transaction covers both. */
+/** Consul KV keys that decide who runs the worker and where users land. Owner and lease are siblings: one transaction covers both. */
 export const CUTOVER_KEYS = {
   workerOwner: "worker-owner",
   workerLease: "worker-lease",

@@ -32,7 +32,7 @@ export const WORKER_START = Duration.seconds(5);
 /** From the order to kill until everything that the worker started is seen dead: a tick of 100 ms, and room for a busy machine. */
 export const KILL_AND_VERIFY = Duration.seconds(1);
 
-/** Nobody trades for longer when a node is lost, Nomad's leader with it or not. */
+/** Longest time without a worker when a node is lost, even if it was Nomad's leader. */
 export const LONGEST_GAP = Duration.seconds(45);
 
 /** What is promised of the drill's cases, besides that two workers never run at once. The ids are those of the margins in docs/reference/drill.md. */

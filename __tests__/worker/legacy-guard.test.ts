@@ -75,7 +75,7 @@ test.each([
   ["the guard dropped", "!options.legacyWorkerStopped && !legacyUnderLease(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
   ["a free lease taken for legacy's", "!legacyUnderLease(found)", "found.holder !== undefined"],
-])("planted: %s, and both trade", async (_what, text, by) => {
+])("planted: %s, and both run", async (_what, text, by) => {
   expect(await bothTrade(loadGive({ text, by }))).toBe(true);
 });
 

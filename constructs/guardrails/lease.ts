@@ -106,7 +106,7 @@ function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
       `has containment ${JSON.stringify(settings.containment)}: in a container every process except init and the lease program must be killed. Fix: set containment to "container"`,
     settings.fence !== "kernel-timer" &&
       `has fence ${JSON.stringify(settings.fence)}: ` +
-        `on a node paused past the lease's expiry, the worker could resume trading before the lease program stops it. ` +
+        `on a node paused past the lease's expiry, the worker could write again before the lease program stops it. ` +
         `Fix: set fence to "kernel-timer"`,
     task.Env?.METRICS_PORT === String(settings.port) &&
       `gives the worker the lease program's port (${JSON.stringify(settings.port)}): one of them could not listen. Fix: use separate ports`,

@@ -18,7 +18,7 @@ const PROTECTED_JOBS = {
   [JOBS.postgres]: "the database would be down during the replacement",
   [JOBS.objectstore]: "Convex's files would be unavailable during the replacement",
   [JOBS.convex]: "the app would have no backend during the replacement",
-  [JOBS.worker]: "create does not wait for destroy, so two workers would trade",
+  [JOBS.worker]: "create does not wait for destroy, so two workers would run",
 };
 
 /** A test finds each row in production's stacks, so a renamed construct cannot drop out of the table. */

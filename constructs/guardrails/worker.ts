@@ -39,7 +39,8 @@ function worker(job: ReadJob): string[] {
     ),
     ...(count === 1 ? [] : [`has ${count} groups: each would run a worker. Fix: keep one`]),
     ...groups(job, (group) => [
-      group.Count !== 1 && `count is ${group.Count}: two workers trade twice. Fix: use a singleton group`,
+      group.Count !== 1 &&
+        `count is ${group.Count}: two workers ingest and reconcile twice. Fix: use a singleton group`,
       (group.Scaling?.Min !== 1 || group.Scaling.Max !== 1) &&
         "scaling is not bounded from 1 to 1: `nomad job scale` could start a second worker. Fix: use a singleton group",
       !group.Update &&
@@ -61,12 +62,12 @@ function entryPoint(job: ReadJob): string[] {
   if (job.ID !== JOBS.worker)
     return tasks(job, (task) => [
       runsWorker(task) &&
-        `runs the worker's program (src/jobs/worker.ts): it would trade alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`,
+        `runs the worker's program (src/jobs/worker.ts): it would run alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`,
     ]);
   const running = (job.TaskGroups ?? []).flatMap((group) => group.Tasks ?? []).filter(runsWorker);
   return running.length > 1
     ? [
-        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): two workers trade twice. Fix: keep one`,
+        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): two workers ingest and reconcile twice. Fix: keep one`,
       ]
     : [];
 }

@@ -29,7 +29,7 @@ export function appDatabaseUrl(env: Environment, password: string): string {
 }
 
 /**
- * The same, made from the stored password: the path of TIMESCALE_URL has the keys by which the worker trades.
+ * The same, made from the stored password: the path of TIMESCALE_URL has the exchange's API keys.
  * @param variable that is given the address @param options of the client, "?sslmode=disable"
  */
 export function appDatabaseTemplate(env: Environment, job: JobName, variable: string, options = ""): TemplateSpec {

@@ -1,4 +1,4 @@
-/** The worker: the one process that ingests and trades. Two of them trade twice. */
+/** The worker: the one process that ingests and reconciles. It places no orders. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";

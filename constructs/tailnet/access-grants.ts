@@ -281,7 +281,7 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
       src: legacyHost(environment),
       dst: consulApiHosts(environment),
       ip: tcp(...consulApiPorts(environment)),
-      purpose: "the legacy worker holds the lease while it owns trading",
+      purpose: "the legacy worker holds the lease while legacy is its owner",
     },
   ];
 }

@@ -82,7 +82,7 @@ function judgeUnleased(
   const other = holder && `${holder.side ? workerOf(holder.side) : "an unknown worker"}, which holds the lease, and `;
   return {
     verdict: "two",
-    runs: `${other ?? ""}${legacys}${holder || unleased.length > 1 ? ": BOTH ARE TRADING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
+    runs: `${other ?? ""}${legacys}${holder || unleased.length > 1 ? ": BOTH ARE RUNNING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
     next: [`stop the legacy worker: ${commands.stopLegacy}`, `verify that it has stopped: ${commands.seeLegacy}`],
   };
 }

@@ -1,7 +1,7 @@
 /**
  * The guard of a hand-over to Nomad. Nomad's worker always runs under the lease; a
  * legacy worker that was started by hand does not. It would go on when the owner
- * changes, Nomad's worker would start beside it, and both would trade. While legacy
+ * changes, Nomad's worker would start beside it, and both would ingest. While legacy
  * holds the lease, the lease ends the legacy worker first. Otherwise an operator has
  * to state that none is left.
  */
@@ -19,7 +19,7 @@ export function legacyUnderLease({ holder }: Pick<LeaseStatus, "holder">): boole
 export function textUnproven({ runs }: LeaseStatus, commands: Commands): string {
   return [
     `Nothing was changed: the legacy worker does not hold the lease, so the lease cannot show whether one runs. Found: ${runs}.`,
-    "A legacy worker that was started without the lease would keep running alongside Nomad's, and both would trade.",
+    "A legacy worker that was started without the lease would keep running alongside Nomad's, and both would ingest and reconcile.",
     "  Fix:     stop the legacy worker by its pid file (docs/guides/legacy-lease.md, step 6), and verify that none is left",
     `           (this prints nothing, or only the lease program): ${commands.seeLegacy}`,
     `           then confirm it: ${commands.give("nomad", { legacyWorkerStopped: true })}`,

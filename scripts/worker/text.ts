@@ -95,7 +95,7 @@ export function textGiven(result: GiveResult, to: Side, commands: Commands): str
       if (result.why === "legacy-unproven") return textUnproven(result.status, commands);
       if (result.why === "legacy-runs")
         return [
-          `Nothing was changed: the legacy worker runs without the lease, ${result.workers.join(", ")}, and would trade alongside Nomad's.`,
+          `Nothing was changed: the legacy worker runs without the lease, ${result.workers.join(", ")}, and would run alongside Nomad's.`,
           `  Fix: stop it: ${commands.stopLegacy}`,
           `  then: ${commands.give("nomad", { legacyWorkerStopped: true })}`,
         ].join("\n");

@@ -7,7 +7,7 @@ export const APP_JOB_ID =
 /** What a renamed job still contains: one of the app's images, or the worker's entry point. */
 export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
 
-export const APP_JOBS_RISK = "The platform's worker would trade beside theirs";
+export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
 
 export const APP_JOBS_FIX =
   "Stop each of them (nomad job stop -namespace=NAMESPACE JOB), or deploy to other machines. " +

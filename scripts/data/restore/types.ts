@@ -107,7 +107,7 @@ export interface UnreachableNode {
   readonly silent: string;
 }
 
-/** Jobs of the app that write to Convex and trade. A restore in place stops them, and only `--start` starts them again; in the order of their start. */
+/** Jobs of the app that write to its databases. A restore in place stops them, and only `--start` starts them again; in the order of their start. */
 export const APP_JOBS: readonly string[] = [JOBS.api, JOBS.worker];
 
 /** A job of the data plane, or one of the app that writes to it, as Nomad has it. */

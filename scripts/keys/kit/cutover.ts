@@ -48,7 +48,7 @@ export async function restoreCutover(connection: Connection, { keys, ledger }: C
   const consul = openConsul(connection);
   const lines: string[] = [];
   for (const key of listKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
-    // No worker may trade before the operator has reconciled the restored data with the exchange.
+    // No worker may start before the operator has restored the data, and checked that no other worker runs.
     const value = key === workerOwner ? "nobody" : keys[key];
     if (await consul.write(key, value, undefined))
       lines.push(`created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`);

@@ -144,7 +144,7 @@ async function acls({ consul, env }: DoctorContext): Promise<Outcome> {
   return (await consul.aclsEnabled())
     ? pass("on")
     : fail(
-        "off: anybody on the tailnet could take the worker's lease and trade twice",
+        "off: anybody on the tailnet could start a second worker or end a trading halt",
         `${
           runsOnNodes(env)
             ? "Apply the settings above to each node, and the acl block to any other Consul server"

@@ -78,7 +78,7 @@ export function reachOutcome(env: Environment, node: ProbedNode, { reach }: Node
   );
 }
 
-/** Whether the exchange knows the API key by the address from which the node's worker would trade. */
+/** Whether the exchange knows the API key by the address that the node's API and worker would use. */
 export function publicAddressOutcome(
   { addresses, askedAt, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
