@@ -39,12 +39,12 @@ describe("--set", () => {
     const { tuning, resources, legacy } = withDefaults(
       set(
         "tuning.api.OPS_READ_TIMEOUT_MS=9",
-        "tuning.api.CORS_ORIGIN=null",
+        "tuning.api.CORS_ORIGIN=*",
         "resources.api.cpuMhz=5",
         "legacy.commands.stop=x",
       ),
     );
-    expect(tuning.api).toEqual({ OPS_READ_TIMEOUT_MS: "9", RL_SERVICE_TIMEOUT_MS: "1200000" });
+    expect(tuning.api).toEqual({ CORS_ORIGIN: "*", OPS_READ_TIMEOUT_MS: "9", RL_SERVICE_TIMEOUT_MS: "1200000" });
     expect(resources.api).toEqual({ cpuMhz: 5, memory: "1GiB", memoryMax: "2GiB" });
     expect(legacy.commands).toEqual({ ...withDefaults(base).legacy.commands, stop: "x" });
   });

@@ -13,7 +13,7 @@ export interface Override {
 }
 
 /** Groups that lose default values once the file writes them (environments/with-defaults.ts). */
-const REPLACED_GROUP = /^(tuning\.\w+|resources\.\w+|legacy\.commands)$/;
+const REPLACED_GROUP = /^(resources\.\w+|legacy\.commands)$/;
 
 /** Commander's reader of a repeated option. */
 export function parseOverride(text: string, earlier: readonly Override[] = []): Override[] {
