@@ -25,20 +25,19 @@ test("a lost data node is restored before any deploy, and trading resumes before
   expect(commandsIn(section("data-node-lost", "Verification"))).toEqual([`${GVFX} lease status`]);
 });
 
-test("the worker gets the lease only after the kill switches are set", () => {
-  expect(commandsByStep("resume-trading")).toEqual([
-    ["consul kv put gvfx/worker-owner nobody"],
-    ["data restore --start"],
-    [],
-    [],
-    ["lease give nomad --legacy-worker-stopped"],
-  ]);
-  expect(stepsWith("resume-trading", "/kill-switch")).toEqual([3]);
+test("after a restore, trading resumes only after the comparison with the exchange", () => {
+  expect(commandsByStep("resume-trading")).toEqual([["data restore --start"], [], [], ["trading resume"]]);
+  expect(stepsWith("resume-trading", "Compare the exchange")).toEqual([3]);
 });
 
-test("trading is disabled before Nomad's snapshot is restored", () => {
+test("to stop trading, the halt comes first, and the positions second", () => {
+  expect(commandsByStep("stop-trading")).toEqual([['trading halt --reason "bad fills"'], [], []]);
+  expect(stepsWith("stop-trading", "Close the open positions")).toEqual([2]);
+});
+
+test("trading is halted before Nomad's snapshot is restored", () => {
   expect(commandsByStep("nomad-servers-lost")).toEqual([
-    ["consul kv put gvfx/worker-owner nobody"],
+    ["consul kv put gvfx/worker-owner nobody", "trading halt"],
     [],
     ["diff foundation"],
     [expect.stringMatching(/^terraform -chdir=cdktf\.out\.lab\/stacks\/foundation apply /)],
@@ -48,6 +47,7 @@ test("trading is disabled before Nomad's snapshot is restored", () => {
     ["nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null"],
     ["deploy foundation"],
     [],
+    ["lease give nomad --legacy-worker-stopped"],
   ]);
   expect(commandsIn(section("nomad-servers-lost", "Verification"))).toHaveLength(3);
 });

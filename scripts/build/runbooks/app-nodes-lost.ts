@@ -3,7 +3,7 @@ import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/servic
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { DATA_JOBS } from "../../data/restore/jobs";
 import { APP_JOBS } from "../../data/restore/types";
-import { firstDeployCredentials, restoreFromS3, resumeTrading, stopTrading, verifyRecovery } from "./recovery";
+import { firstDeployCredentials, restoreFromS3, resumeTrading, keepWorkerStopped, verifyRecovery } from "./recovery";
 import type { Runbook } from "./runbook";
 import { code } from "./shell";
 
@@ -33,7 +33,7 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
           "Power both app nodes off permanently.",
           "[Recover the quorum](quorum-loss.md#3-one-server-is-left-make-it-the-only-voter) on the witness, Consul's first if its servers ran on the nodes.",
           firstDeployCredentials(gvfx),
-          `${stopTrading(env)} Do this before a new machine joins: Nomad places the worker immediately.`,
+          `${keepWorkerStopped(env)} Do this before a new machine joins: Nomad places the worker immediately.`,
         ],
         proves: "Nomad and Consul respond",
         normal: "no required secret is missing",
@@ -59,7 +59,7 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
       {
         title: "start the app without its worker",
         actions: [
-          `Finish the restore: ${code(`${gvfx} data restore --start`)}.`,
+          `Finish the restore, which halts trading: ${code(`${gvfx} data restore --start`)}.`,
           "Jobs that Nomad started on the blank machines can miss their healthy deadline during the image pulls, or wait for a lost node. " +
             `A deploy fixes neither, so remove them, in the second shell: ${code(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
           `Deploy them again, and reschedule the jobs pinned to the old machines: ${code(`${gvfx} deploy app cutover`)}.`,

@@ -18,8 +18,8 @@ export function firstDeployCredentials(gvfx: string): string {
 
 export const silent = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
 
-export const stopTrading = (env: Environment): string =>
-  `Disable trading: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
+export const keepWorkerStopped = (env: Environment): string =>
+  `Keep the worker from starting: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
 
 export function restoreKitFiles(gvfx: string): RunbookStep {
   return {
@@ -62,14 +62,15 @@ export function resumeTrading(gvfx: string): RunbookStep {
     title: "reconcile, then resume trading",
     actions: [
       "**Orders after the recovery point exist only at the exchange, and a kill switch set after it is off again.** " +
-        "Set every agent's kill switch, and compare the exchange's open orders and positions with the app's.",
-      `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}, and clear the kill switches. ` +
+        "The restore has therefore [halted trading](../guides/trading-halt.md). Compare the exchange's open orders and positions with the app's.",
+      `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
         "Before the cutover, give the lease to legacy instead.",
+      `End the halt: ${code(`${gvfx} trading resume`)}.`,
       createNewKit(gvfx),
     ],
     proves: "trading has resumed",
-    normal: "one worker",
-    look: [`${gvfx} lease status`],
+    normal: "one worker, and no halt",
+    look: [`${gvfx} lease status`, `${gvfx} trading status`],
     otherwise: [
       "If the exchange rejects the new machines, add their public addresses to the API key and `egress.addresses`.",
     ],

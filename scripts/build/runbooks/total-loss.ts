@@ -7,7 +7,7 @@ import {
   restoreFromS3,
   restoreKitFiles,
   resumeTrading,
-  stopTrading,
+  keepWorkerStopped,
   verifyRecovery,
 } from "./recovery";
 import type { Runbook } from "./runbook";
@@ -41,7 +41,7 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
           "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
             "Remove `nomad.adopt`, and unset `dataPlane.initializeEmptyVolumes`.",
           firstDeployCredentials(gvfx),
-          stopTrading(env),
+          keepWorkerStopped(env),
           `Synthesize foundation: ${code(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
           `Install the nodes, with the old management token: ${code(`${terraformIn(env, "foundation")} apply -target=${ACL_BOOTSTRAP} -replace=${ACL_BOOTSTRAP}`)}.`,
           `Recreate the namespace, tokens and identities: ${code(`${gvfx} deploy foundation`)}.`,
@@ -69,7 +69,7 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
       {
         title: "start the app without its worker",
         actions: [
-          `Finish the restore: ${code(`${gvfx} data restore --start`)}.`,
+          `Finish the restore, which halts trading: ${code(`${gvfx} data restore --start`)}.`,
           `Deploy the rest. The worker waits for the lease: ${code(`${gvfx} deploy app cutover`)}.`,
         ],
         proves: "the app has started",

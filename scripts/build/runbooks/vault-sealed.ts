@@ -12,7 +12,7 @@ export function vaultSealed(env: Environment, gvfx: string): Runbook {
     symptom: [
       "In an environment with a `vault` section, the guardian pages with `vault`. Running tasks keep their secrets, " +
         "but no new allocation starts: no deploy, rescheduling or backup. " +
-        "**If the worker is lost meanwhile, nothing trades until Vault is unsealed.** " +
+        "**If the worker is lost meanwhile, nothing is ingested until Vault is unsealed, and the API can still trade on old data.** " +
         "Do not deploy, drain or reboot a node until then.",
     ],
     check: [
