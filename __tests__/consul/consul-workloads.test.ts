@@ -159,18 +159,20 @@ describe("switches", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",
+      [paths.tradingHalt]: "read",
     });
     expect(writers(everyPolicy, "key", paths.traffic)).toEqual(["cutover-operator", "guardian-that-acts"]);
     expect(writers(everyPolicy, "key", paths.sections)).toEqual(["cutover-operator"]);
   });
 
-  test("a guardian that advises writes no key", () => {
+  test("a guardian that advises writes only the trading halt", () => {
     expect(production.cutover.guardianMode).toBe("advise");
     expect(labelled(policy("nomad-gvfx-gvfx-guardian"), "key", "policy")).toEqual({
       [paths.workerOwner]: "read",
       [paths.workerLease]: "read",
       [paths.traffic]: "read",
       [paths.claims]: "read",
+      [paths.tradingHalt]: "write",
     });
   });
 

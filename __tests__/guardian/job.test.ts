@@ -160,6 +160,7 @@ test("it moves owner and traffic only where it may act", () => {
     "gvfx/traffic": { policy },
     "gvfx/worker-lease": { policy: "read" },
     "gvfx/evidence/data-move.lock": { policy: "read" },
+    "gvfx/trading-halt": { policy: "write" },
   });
   expect(keys("advise")).toEqual({ service: { "gvfx-guardian": { policy: "write" } }, key: each("read") });
   expect(keys("act")).toEqual({ service: { "gvfx-guardian": { policy: "write" } }, key: each("write") });

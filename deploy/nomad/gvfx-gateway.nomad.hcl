@@ -203,6 +203,40 @@ job "gvfx-gateway" {
             # Orders are placed by API calls: a replayed one trades twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            acl has_origin req.fhdr_cnt(origin) gt 0
+            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            acl foreign_origin var(txn.foreign) -m found
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            # The app allows any origin to read its responses, and its frontend adds the API token.
+            http-response del-header access-control-allow-origin if foreign_origin
+            http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
+            http-request return status 200 content-type application/json lf-string '{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(orders_in_flight)]}' if safe_method { path /.gvfx/trading }
+            acl halted var(txn.trading) -m str halted
+            acl opens_position path -i -m reg /(enable|decisions)/*$
+            acl plain_path path -m reg ^/[A-Za-z0-9/_-]*$
+            # Bun builds the URL from Host and path, so a Host with a slash could select the route.
+            acl odd_host req.fhdr(host) -m reg [^]A-Za-z0-9.:_[-]
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
+            # A dashboard that was opened before the halt saves the kill switch as off.
+            acl saves_config path -i -m reg /+agent/+config/*$
+            http-request wait-for-body time 5s if halted !safe_method saves_config
+            acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
+            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
@@ -218,6 +252,7 @@ job "gvfx-gateway" {
             http-request return status 400 content-type text/plain string "This path is not readable." if to_nomad !sections_open !page_readable
             http-request return status 400 content-type text/plain string "This path is not readable." if to_nomad !sections_open page_unclear
             http-request return status 404 content-type text/plain string "This section is not open yet." if to_nomad !sections_open section_route
+            http-response add-header content-security-policy "frame-ancestors 'self'"
             use_backend frontend_unchecked if { var(txn.traffic) -m str nomad } safe_method { nbsrv(frontend_nomad) eq 0 }
             use_backend frontend_nomad if { var(txn.traffic) -m str nomad }
             default_backend frontend_legacy
@@ -245,6 +280,40 @@ job "gvfx-gateway" {
             # Orders are placed by API calls: a replayed one trades twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            acl has_origin req.fhdr_cnt(origin) gt 0
+            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            acl foreign_origin var(txn.foreign) -m found
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            # The app allows any origin to read its responses, and its frontend adds the API token.
+            http-response del-header access-control-allow-origin if foreign_origin
+            http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
+            http-request return status 200 content-type application/json lf-string '{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(orders_in_flight)]}' if safe_method { path /.gvfx/trading }
+            acl halted var(txn.trading) -m str halted
+            acl opens_position path -i -m reg /(enable|decisions)/*$
+            acl plain_path path -m reg ^/[A-Za-z0-9/_-]*$
+            # Bun builds the URL from Host and path, so a Host with a slash could select the route.
+            acl odd_host req.fhdr(host) -m reg [^]A-Za-z0-9.:_[-]
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
+            # A dashboard that was opened before the halt saves the kill switch as off.
+            acl saves_config path -i -m reg /+agent/+config/*$
+            http-request wait-for-body time 5s if halted !safe_method saves_config
+            acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
+            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
@@ -324,6 +393,24 @@ job "gvfx-gateway" {
             # Orders are placed by API calls: a replayed one trades twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            acl has_origin req.fhdr_cnt(origin) gt 0
+            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            acl foreign_origin var(txn.foreign) -m found
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            # The app allows any origin to read its responses, and its frontend adds the API token.
+            http-response del-header access-control-allow-origin if foreign_origin
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
@@ -355,6 +442,9 @@ job "gvfx-gateway" {
             http-request set-timeout server 20m if { method POST } { path -m reg ^/training/run$ }
             http-response set-header x-gvfx-side legacy
             server legacy 100.64.0.31:9101 no-check
+
+          backend orders_in_flight
+            stick-table type integer size 10 store conn_cur
         EOT
       }
 
@@ -450,6 +540,7 @@ job "gvfx-gateway" {
         data = <<-EOT
           traffic {{ keyOrDefault "gvfx/traffic" "legacy" }}
           sections {{ keyOrDefault "gvfx/sections" "closed" }}
+          trading {{ if keyOrDefault "gvfx/trading-halt" "" | trimSpace | regexMatch "^($|[{]\"state\":\"resumed\")" }}open{{ else }}halted{{ end }}
         EOT
 
         wait {

@@ -232,6 +232,15 @@ job "gvfx-guardian" {
       }
 
       template {
+        destination          = "local/halt-record.mjs"
+        data                 = file("runtime/guardian/halt-record.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
         destination          = "local/http.mjs"
         data                 = file("runtime/guardian/http.mjs")
         env                  = false
@@ -322,6 +331,15 @@ job "gvfx-guardian" {
       }
 
       template {
+        destination          = "local/oom-kills.mjs"
+        data                 = file("runtime/guardian/oom-kills.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
         destination          = "local/outages.mjs"
         data                 = file("runtime/guardian/outages.mjs")
         env                  = false
@@ -394,6 +412,15 @@ job "gvfx-guardian" {
       }
 
       template {
+        destination          = "local/trading-halt.mjs"
+        data                 = file("runtime/guardian/trading-halt.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
         destination          = "local/verdict.mjs"
         data                 = file("runtime/guardian/verdict.mjs")
         env                  = false
@@ -457,6 +484,7 @@ job "gvfx-guardian" {
             },
             "keys": {
               "claims": "gvfx/evidence/data-move.lock",
+              "tradingHalt": "gvfx/trading-halt",
               "traffic": "gvfx/traffic",
               "workerLease": "gvfx/worker-lease",
               "workerOwner": "gvfx/worker-owner"

@@ -35,8 +35,8 @@ test("in place: proven, swapped between stop and start, with what was found in t
     next: [
       expect.stringMatching(/gvfx-api.*gvfx-worker/),
       ELSEWHERE,
-      expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
       expect.stringMatching(/data restore --start$/),
+      expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
     ],
   });
   expect(world).toMatchObject({ data: "restored", running: true });
