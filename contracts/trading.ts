@@ -1,4 +1,4 @@
-/** What the gateway and the CLI agree on about a trading halt (docs/guides/trading-halt.md). */
+/** Paths and status of a trading halt, shared by the gateway and the CLI (docs/guides/trading-halt.md). */
 
 /** The gateway answers GET itself: `{ "trading": "halted" | "open", "inFlight": <requests that may open a position> }`. */
 export const TRADING_STATE_PATH = "/.gvfx/trading";

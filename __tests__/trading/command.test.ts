@@ -125,6 +125,11 @@ describe("halt", () => {
     expect([platform.legacy.killSwitch, platform.app.requests]).toEqual([MARKED, 0]);
   });
 
+  test("sets the switch again if it was cleared before the gateways refused that", async () => {
+    onProgress = (line) => void (line.includes("kill switch") && (platform.app.killSwitch = OFF));
+    expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);
+  });
+
   test("takes the switch from the circuit breaker, which would clear it", async () => {
     platform.app.killSwitch = { enabled: true, reason: BREAKER_REASON };
     expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);

@@ -1,4 +1,4 @@
-/** What the gateway accepts from browsers. */
+/** Settings of the gateway's Origin check. */
 import * as z from "zod";
 import { withExample } from "./fields";
 

@@ -4,7 +4,7 @@ import { Duration } from "../../contracts/units";
 import { findHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record.mjs";
 import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
-import type { AppDatabase, Gateway, TradingAccess } from "./access";
+import type { Gateway, TradingAccess } from "./access";
 import type { StoredHalt } from "./halt-store";
 import { applyToKillSwitch, firstLine, readGateway } from "./layers";
 import type { GatewayState, KillSwitchState, TradingState } from "./state";
@@ -71,41 +71,45 @@ export async function readTradingIfHalted(access: TradingAccess): Promise<Tradin
 }
 
 /** Sets both layers at once. An earlier halt keeps its time and reason. */
-export async function haltTrading(access: TradingAccess, halt: Halt, options: HaltOptions): Promise<TradingState> {
+export async function haltTrading(access: TradingAccess, wanted: Halt, options: HaltOptions): Promise<TradingState> {
   const storing = settle(
-    access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...halt })),
+    access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...wanted })),
   );
-  let nodeIsDown = false;
-  const observeGateway = async (gateway: Gateway): Promise<GatewayState> => {
-    const state = await drainGateway(access, gateway, options);
-    nodeIsDown ||= state.state === "down";
-    return state;
-  };
-  const observeGateways = async (): Promise<GatewayState[]> => {
-    // Without Consul a gateway cannot change, but it may be halted already.
-    if ("error" in (await storing))
-      return Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
-    return Promise.all(access.gateways.map(observeGateway));
-  };
-  const enableKillSwitches = async (): Promise<KillSwitchState[]> => {
-    const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
-    const early = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
-    const stored = early && "record" in early ? early : undefined;
-    const current = findHalt(stored?.record, []) ?? halt;
-    const enable = async (database: AppDatabase): Promise<KillSwitchState> => {
-      const state = await drainDatabase(database, current, () => nodeIsDown, options);
+  let interruptedAfter: Duration | undefined;
+  const draining = Promise.all(
+    access.gateways.map(async (gateway) => {
+      // Without Consul a gateway cannot change, but it may be halted already.
+      if ("error" in (await storing)) return readGateway(access.store, gateway);
+      const state = await drainGateway(access, gateway, options);
+      if (state.state === "down") interruptedAfter = INTERRUPTED_AFTER;
+      return state;
+    }),
+  );
+
+  const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
+  const early = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
+  const stored = early && "record" in early ? early : undefined;
+  const halt = findHalt(stored?.record, []) ?? wanted;
+  const states = await Promise.all(
+    access.listDatabases(stored?.dataMoved ?? false).map(async (database) => {
+      const enable = (overwrite = false): Promise<KillSwitchState> =>
+        applyToKillSwitch(database, { kind: "enable", halt, overwrite }, interruptedAfter);
+      const first = await enable();
+      if (first.state !== "on") return first;
+      options.say(`The kill switch is on in the ${database.name} database.`);
+      await draining;
       // Without Consul, the switch's reason is the only record from which the guardian can complete the halt.
-      const unrecorded = state.state === "on" && !parseSwitchReason(state.reason) && "error" in (await storing);
-      return unrecorded ? applyToKillSwitch(database, { kind: "enable", halt: current, overwrite: true }) : state;
-    };
-    const states = await Promise.all(access.listDatabases(stored?.dataMoved ?? false).map(enable));
-    // If Consul was slow, it shows only now that legacy shares the database, so that its stopped API is no missing layer.
-    const late = await storing;
-    const enabled = states.find(({ state }) => state === "on");
-    return "dataMoved" in late && late.dataMoved && enabled ? [enabled] : states;
-  };
-  const [gateways, killSwitches] = await Promise.all([observeGateways(), enableKillSwitches()]);
-  return toState(await storing, gateways, killSwitches);
+      const unrecorded = "error" in (await storing) && !parseSwitchReason(first.reason);
+      // Enabled at each check: a save that passed a gateway can clear the switch, and an order can trip the circuit breaker.
+      return awaitOrders(await enable(unrecorded), enable, options);
+    }),
+  );
+
+  const consul = await storing;
+  const enabled = states.find(({ state }) => state === "on");
+  // If Consul was slow, it shows only now that legacy shares the database, so that its stopped API is no missing layer.
+  const isShared = "dataMoved" in consul && consul.dataMoved;
+  return toState(consul, await draining, isShared && enabled ? [enabled] : states);
 }
 
 function awaitGateway(
@@ -126,24 +130,6 @@ async function drainGateway(access: TradingAccess, gateway: Gateway, options: Ha
   if (first.state === "halted") options.say(`The gateway on ${gateway.node} refuses orders.`);
   const wait = Duration.ms(Math.min(options.wait.milliseconds, INTERRUPTED_AFTER.milliseconds));
   return awaitOrders(first, () => readGateway(access.store, gateway), { ...options, wait });
-}
-
-async function drainDatabase(
-  database: AppDatabase,
-  halt: Halt,
-  nodeIsDown: () => boolean,
-  options: HaltOptions,
-): Promise<KillSwitchState> {
-  // Enabled at each check: an order in flight can trip the circuit breaker, which replaces the reason.
-  const enable = (): Promise<KillSwitchState> =>
-    applyToKillSwitch(
-      database,
-      { kind: "enable", halt, overwrite: false },
-      nodeIsDown() ? INTERRUPTED_AFTER : undefined,
-    );
-  const first = await enable();
-  if (first.state === "on") options.say(`The kill switch is on in the ${database.name} database.`);
-  return awaitOrders(first, enable, options);
 }
 
 async function awaitOrders<State extends { readonly inFlight: number }>(

@@ -37,7 +37,7 @@ export interface TwoNodes {
   restores(scene: string, args: readonly string[]): Promise<void>;
   /** What Nomad was told, in turn. */
   readonly told: string[];
-  /** What a trading halt observes. */
+  /** The state that a trading halt returns. */
   halt: TradingState;
   /** Jobs that are stopped. */
   readonly stopped: Set<string>;
