@@ -95,8 +95,8 @@ describe("the worker", () => {
   });
 });
 
-test.each(["postgres", "objectstore", "convex", "backupStream", "metrics"] as const)(
-  "%s keeps data, and has five minutes to become healthy even where the API has less",
+test.each(["postgres", "objectstore", "convex", "backupStream", "metrics", "rlService"] as const)(
+  "%s starts slowly, and has five minutes to become healthy even where the API has less",
   (stateful) => {
     const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
     const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;

@@ -27,6 +27,7 @@ import {
   updatePolicy,
 } from "./policies";
 import { secretAccess } from "./secret-syntax";
+import { statefulDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
@@ -74,6 +75,8 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     killTimeout: LONGEST_CALL,
     // A copy that trains may not answer its checks.
     hangsAfter: LONGEST_CALL,
+    // Importing PyTorch takes over a minute on a busy node.
+    healthyDeadline: statefulDeadline(env),
     rationale:
       "kill timeout 20 min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min",
   });
@@ -94,6 +97,8 @@ interface ReplicatedService {
   readonly drains?: boolean;
   /** How long its check may fail before it is started again. @default HANGS_AFTER */
   readonly hangsAfter?: Duration;
+  /** @default rollout.healthyDeadline */
+  readonly healthyDeadline?: Duration;
   readonly rationale: string;
 }
 
@@ -125,7 +130,7 @@ function replicated(env: Environment, lock: ImageLock, s: ReplicatedService): Jo
       ],
       restart: RESTART_THEN_MOVE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
-      update: updatePolicy(env),
+      update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
       canary: { count: 1, autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: [

@@ -9,7 +9,7 @@ import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS
 /** A database replays its log first, and no better version is there to go back to: a short deadline would only fail the deploy. */
 const LEAST_DEADLINE = Duration.minutes(5);
 
-/** How long a job that keeps data may take to become healthy. */
+/** How long a job that keeps data, or otherwise starts slowly, may take to become healthy. */
 export function statefulDeadline({ rollout }: Pick<Environment, "rollout">): Duration {
   return LEAST_DEADLINE.isLongerThan(rollout.healthyDeadline) ? LEAST_DEADLINE : rollout.healthyDeadline;
 }

@@ -97,7 +97,7 @@ export const resourcesSchema = z.strictObject({
 export const rolloutSchema = z.strictObject({
   /**
    * Time for an allocation to become healthy, image pull included, before the deployment fails and reverts.
-   * Must exceed 30s. Postgres, MinIO, Convex, the backup stream and Prometheus get at least 5m.
+   * Must exceed 30s. Postgres, MinIO, Convex, the backup stream, Prometheus and the RL service get at least 5m.
    */
   healthyDeadline: duration("5m"),
 });
