@@ -7,6 +7,9 @@ import { requireJson } from "../systems/http";
 import type { Duplicates } from "./result";
 import { callFunction } from "../systems/convex/functions";
 
+/** Marks the runs that the API's double starts. They are no evidence of a worker. */
+const BACKFILL_SOURCE = "manual";
+
 const runSchema = z.object({
   id: z.string().optional(),
   source_type: z.string(),
@@ -68,7 +71,9 @@ export class DatabaseRecord {
     return {
       runs: countRuns(runs, instances),
       rows: duplicateRows(books, BOOK_KEY).length,
-      runWriters: runs.flatMap(({ source_id, instance }) => (!source_id && instance ? [instance] : [])),
+      runWriters: runs.flatMap(({ source_id, instance }) =>
+        source_id !== BACKFILL_SOURCE && instance ? [instance] : [],
+      ),
     };
   }
 
@@ -86,5 +91,7 @@ export class DatabaseRecord {
 }
 
 export function countRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
-  return duplicateRuns(runs.filter(({ source_id, instance }) => !source_id && instances.has(instance ?? ""))).length;
+  return duplicateRuns(
+    runs.filter(({ source_id, instance }) => source_id !== BACKFILL_SOURCE && instances.has(instance ?? "")),
+  ).length;
 }

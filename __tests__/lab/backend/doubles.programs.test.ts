@@ -67,7 +67,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
   const table = async <T>(name: string): Promise<T[]> =>
     (await call<{ data: T[] }>("query", "data:query", { table: name, filters: [] })).data;
   const runs = async (): Promise<IngestionRun[]> =>
-    (await table<IngestionRun>("ingestion_runs")).filter((run) => !run.source_id);
+    (await table<IngestionRun>("ingestion_runs")).filter((run) => run.source_id === "worker");
 
   beforeAll(async () => {
     await buildLabImage("exchange");

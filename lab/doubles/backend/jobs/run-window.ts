@@ -16,6 +16,8 @@ const TABLE = "ingestion_runs";
 const KEY = ["id", "source_type", "started_at"];
 /** Its run locks the whole window. The app's cycle lock is left to backfills, since this worker is never idle. */
 const LOCK_FEED = FEED_NAMES[0];
+/** The app's API skips a feed that has an open run without a source. The app's stream opens none, and these never close for long. */
+const WORKER_SOURCE = "worker";
 
 export class RunWindow {
   private readonly ids = new Map<Feed, string>(FEED_NAMES.map((feed) => [feed, randomUUID()]));
@@ -76,7 +78,7 @@ export class RunWindow {
     return FEED_NAMES.map((feed) => ({
       id: this.ids.get(feed),
       source_type: "bingx",
-      source_id: null,
+      source_id: WORKER_SOURCE,
       feed,
       trigger: "schedule",
       status: !this.ended ? "running" : failed ? "failed" : "succeeded",
@@ -100,7 +102,7 @@ export class RunWindow {
     const started_at = iso(this.startMs);
     const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
       source_type: "bingx",
-      source_id: null,
+      source_id: WORKER_SOURCE,
       feed: LOCK_FEED,
       trigger: "schedule",
       timeout_minutes: timeoutMs / 60_000,
