@@ -119,7 +119,11 @@ async function backfillPair(
       notes = `the app treats ${pair} as ${called.writtenAs}, and wrote its rows there`;
     const after = await edgesOf(data, pair, settings);
     if (open.length > 0 && open.every((interval) => same(edges.get(interval), after.get(interval))))
-      return result("exhausted", notes ?? `the exchange has no more data for ${open.join(", ")}`);
+      return result(
+        "exhausted",
+        notes ??
+          `the app skipped its paused or busy candle feed, or the exchange has no more data for ${open.join(", ")}`,
+      );
     edges = after;
   }
 }
