@@ -89,7 +89,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
       for (const feed of Object.keys(FEEDS) as Feed[])
         expect([feed, new Set((await table<{ pair: string }>(FEEDS[feed])).map((row) => row.pair)).size]).toEqual([
           feed,
-          9,
+          8,
         ]);
     });
     expect((await json<{ connections: unknown[] }>(`${exchange}/lab/connections`)).connections).toHaveLength(1);
@@ -98,7 +98,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
         await json<{ source_type: string; last_seen_at: string | null; status: string }[]>(`${api}/data-sources/status`)
       ).filter(({ source_type }) => source_type.startsWith("bingx_"));
       expect(sources.map(({ last_seen_at, status }) => [last_seen_at !== null, status])).toEqual(
-        Array(9 * 8).fill([true, "ok"]),
+        Array(8 * 8).fill([true, "ok"]),
       );
     });
   }, 100_000);

@@ -1,7 +1,7 @@
 /** The environment of the doubles: the app's contract, all errors at once, no values. */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { backendSettings, breaches, instanceName } from "../../../lab/doubles/backend/settings";
-import { pairNamed, pairsBySymbol, pairsFrom, symbolOf } from "../../../lab/doubles/backend/pairs";
+import { pairNamed, pairsBySymbol, pairsFrom, storedPairs, symbolOf } from "../../../lab/doubles/backend/pairs";
 import { MINIMAL_ENV } from "./api-double";
 
 test("all errors at once, each with its key, none with a value", () => {
@@ -79,6 +79,8 @@ test("pairs and symbols are the app's", () => {
     "ETH-USDT",
   ]);
   expect(pairNamed("btcusdt", ["ETH-USDT", "BTC-USDT"])).toBe("BTC-USDT");
+  expect(pairNamed("Gold-USDT", ["Gold-USDT", "XAUTUSDT"])).toBe("XAUTUSDT");
+  expect(storedPairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"])).toEqual(["XAUTUSDT", "PAXGUSDT"]);
   expect(pairsBySymbol(["Gold-USDT", "XAUTUSDT"])).toEqual(new Map([["XAUT-USDT", ["Gold-USDT", "XAUTUSDT"]]]));
 });
 

@@ -33,10 +33,15 @@ export function pairsFrom(env: Readonly<Record<string, string | undefined>>): st
   return sections.length > 0 ? sections : allPairs(DEFAULT_CATALOG);
 }
 
-/** The pair of the list that a text names. Case and dashes do not matter. */
+/** The pair of the list that a text names. Case and dashes do not matter, and Gold-USDT names XAUTUSDT. */
 export function pairNamed(text: string, pairs: readonly string[]): string | undefined {
-  return pairs.find((pair) => token(pair) === token(text)) ?? pairs.find((pair) => symbolOf(pair) === symbolOf(text));
+  const wanted = ["GOLD", "GOLDUSDT"].includes(token(text)) ? "XAUTUSDT" : token(text);
+  return pairs.find((pair) => token(pair) === wanted) ?? pairs.find((pair) => symbolOf(pair) === symbolOf(text));
 }
+
+/** The pairs under which rows are written. */
+export const storedPairs = (pairs: readonly string[]): string[] =>
+  pairs.filter((pair) => pairNamed(pair, pairs) === pair);
 
 /** Pairs of each symbol: two where the app trades one contract under two names. */
 export function pairsBySymbol(pairs: readonly string[]): Map<string, string[]> {

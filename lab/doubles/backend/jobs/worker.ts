@@ -6,6 +6,7 @@ import { Bingx } from "../bingx";
 import { CRASH_AFTER_MS, FaultyAnswers } from "../faults";
 import { backendSettings, instanceName } from "../settings";
 import { openStore } from "../open-store";
+import { storedPairs } from "../pairs";
 import { monitorSources } from "../sources";
 import { Ingestion } from "./ingestion";
 import { metricsText } from "./metrics";
@@ -61,19 +62,20 @@ function tellExchange(): void {
     socket.send(JSON.stringify({ reqType: "tick", instance, job, at: monotonic() }));
 }
 
+const pairs = storedPairs(settings.pairs);
 const store = openStore(settings);
-const cycle = new RestCycle(new Bingx(settings.exchange), settings.pairs, settings.intervals, Date.now);
+const cycle = new RestCycle(new Bingx(settings.exchange), pairs, settings.intervals, Date.now);
 const ingestion = new Ingestion(
   store,
   instance,
-  settings.pairs,
+  pairs,
   (from) => cycle.prepare(from),
   Date.now,
   log,
   settings.runTimeoutMinutes * 60_000,
 );
-const reader = new StreamReader(settings.pairs, (pair) => ingestion.indexPrices.get(pair));
-const topics = dataTypes(settings.pairs, settings.intervals, settings.webSocket.depthLevel);
+const reader = new StreamReader(pairs, (pair) => ingestion.indexPrices.get(pair));
+const topics = dataTypes(pairs, settings.intervals, settings.webSocket.depthLevel);
 let reconnectMs = settings.webSocket.reconnectMinMs;
 
 /** Passes data on to the database. Without a database the data is dropped. */
@@ -128,9 +130,7 @@ async function step(): Promise<void> {
   }
 }
 
-log(
-  `version ${settings.version}, ${settings.pairs.length} pairs, a step every ${settings.ingestIntervalMs} ms, as ${instance}`,
-);
+log(`version ${settings.version}, ${pairs.length} pairs, a step every ${settings.ingestIntervalMs} ms, as ${instance}`);
 if (settings.webSocket.enabled) connect();
 setInterval(() => {
   void step();
@@ -139,7 +139,7 @@ setInterval(() => {
 if (settings.sink === "convex") {
   setInterval(() => void ingestion.flush(), settings.webSocket.flushMs);
   setInterval(() => {
-    monitorSources(store, settings.pairs, Date.now()).catch((error) => log(`monitor failed: ${String(error)}`));
+    monitorSources(store, pairs, Date.now()).catch((error) => log(`monitor failed: ${String(error)}`));
   }, settings.monitorIntervalMinutes * 60_000);
 }
 if (job) {

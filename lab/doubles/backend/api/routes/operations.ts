@@ -1,7 +1,7 @@
 /** What operations read. Where the app hides a failure of its store behind a 200, so does the double. */
 import { FEED_NAMES } from "../../../../../contracts/markets";
 import { gapHealth } from "../../gaps";
-import { pairNamed } from "../../pairs";
+import { pairNamed, storedPairs } from "../../pairs";
 import { sourceStatuses } from "../../sources";
 import { eq, rows, upsert, type Row } from "../../store";
 import { countOf, invalid, objectBody, Refusal, type Call, type Handler, type Reply, type Routes } from "../router";
@@ -29,7 +29,7 @@ const generated = ({ api }: Call): { generated_at: string } => ({ generated_at: 
 
 const statuses: Handler = async ({ api, query }) => {
   const asked = query.get("pair");
-  const pairs = asked === null ? api.settings.pairs : [pairNamed(asked, api.settings.pairs) ?? asked];
+  const pairs = asked === null ? storedPairs(api.settings.pairs) : [pairNamed(asked, api.settings.pairs) ?? asked];
   return { body: await sourceStatuses(api.store, pairs, api.now()) };
 };
 
