@@ -6,7 +6,7 @@ import { BREAKER_REASON } from "../../runtime/guardian/halt-record.mjs";
 import { run } from "../../scripts/systems/run";
 import type { TradingState } from "../../scripts/trading/state";
 import { askApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
-import { armAgent, askApi, liftRiskLimits, OrderAttempts, readOrders } from "./order-attempts";
+import { armAgent, askApi, liftRiskLimits, OrderAttempts, readOrders, stopWorkerOrders } from "./order-attempts";
 import { readAlerts } from "./received-alerts";
 import { log } from "./sequence";
 
@@ -35,6 +35,7 @@ export class HaltScenario {
 
   /** Starts the attempts, and waits until the exchange accepts one. */
   async start(): Promise<void> {
+    await stopWorkerOrders();
     await armAgent();
     await askApi("/agent/enable", "POST");
     await liftRiskLimits();

@@ -31,6 +31,11 @@ export async function readOrders(): Promise<Order[]> {
   return JSON.parse((await request("http://127.0.0.1:18080/lab/orders")).text).orders;
 }
 
+/** The worker's double places orders for drills. The app's worker places none. */
+export async function stopWorkerOrders(): Promise<void> {
+  expect((await request("http://127.0.0.1:18080/lab/worker-orders", { method: "DELETE" })).text).toBe("false");
+}
+
 /** Gives the app what it needs for `POST /agent/enable` to send a live order: the mode, a small size, and a signal. */
 export async function armAgent(): Promise<void> {
   const config = { mode: "live", max_position_size: 0.01 };

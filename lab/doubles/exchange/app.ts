@@ -21,6 +21,8 @@ export class Exchange {
   readonly requests = new RequestCounts();
   readonly ids = new IdCounts();
   readonly record = new ConnectionRecord();
+  /** Whether the worker's double should place orders of its own, which the app's worker never does. */
+  private workerOrders = true;
 
   /**
    * @param connections the WebSockets that are open now
@@ -70,6 +72,11 @@ export class Exchange {
         return json({ status: "ok", double: "exchange" });
       case "GET /lab/orders":
         return json(this.orders.report(numberOf(searchParams.get("since"))));
+      case "GET /lab/worker-orders":
+        return json(this.workerOrders);
+      case "DELETE /lab/worker-orders":
+        this.workerOrders = false;
+        return json(this.workerOrders);
       case "GET /lab/connections":
         return json({
           connections: this.connections(),
@@ -87,6 +94,7 @@ export class Exchange {
         this.requests.reset();
         this.ids.reset();
         this.record.reset();
+        this.workerOrders = true;
         return json({ reset: true });
       default:
         return json({ code: 100404, msg: `the double of the exchange has no ${request.method} ${pathname}` }, 404);

@@ -18,6 +18,7 @@ export class SecondOrders {
     private readonly bingx: Pick<Bingx, "quote" | "placeOrder">,
     private readonly job: string,
     private readonly monotonic: () => number,
+    private readonly wanted: () => Promise<boolean> = async () => true,
   ) {
     this.last = this.second();
   }
@@ -33,6 +34,7 @@ export class SecondOrders {
     this.last = second;
     this.deciding = true;
     try {
+      if (!(await this.wanted())) return;
       await this.bingx.quote("/openApi/swap/v2/quote/ticker", PAIR);
       await this.bingx.placeOrder({
         pair: PAIR,

@@ -148,7 +148,10 @@ if (job) {
       ...init,
       headers: { ...(init.headers as Record<string, string>), "user-agent": instance },
     })) as typeof fetch;
-  const orders = new SecondOrders(new Bingx(settings.exchange, named), job, monotonic);
+  const switchUrl = new URL("/lab/worker-orders", settings.exchange.baseUrl);
+  const wanted = async (): Promise<boolean> =>
+    (await (await fetch(switchUrl, { signal: AbortSignal.timeout(5_000) })).json()) === true;
+  const orders = new SecondOrders(new Bingx(settings.exchange, named), job, monotonic, wanted);
   setInterval(() => void orders.step(), TICK_MS);
 }
 
