@@ -32,6 +32,8 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
 
   afterAll(async () => {
     await scenario.attempts?.stop();
+    // Turns the worker double's orders on again.
+    await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
     await askConsul(TRAFFIC, { method: "PUT", body: traffic });
   });
 

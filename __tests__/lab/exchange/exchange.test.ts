@@ -184,6 +184,16 @@ describe("orders", () => {
 });
 
 describe("what it says of itself", () => {
+  test("the worker's own orders can be turned off until the next reset", async () => {
+    const exchange = new Exchange(() => []);
+    const wanted = async () => (await ask(exchange, "GET", "/lab/worker-orders")).body;
+    expect(await wanted()).toBe(true);
+    await ask(exchange, "DELETE", "/lab/worker-orders");
+    expect(await wanted()).toBe(false);
+    await ask(exchange, "POST", "/lab/reset");
+    expect(await wanted()).toBe(true);
+  });
+
   test("requests by method and path, its own pages left out", async () => {
     const exchange = new Exchange(() => [{ address: "10.0.0.5", since: "2026-01-01T00:00:00.000Z", topics: 40 }]);
     await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=BTC-USDT");
