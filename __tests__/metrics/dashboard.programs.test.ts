@@ -51,6 +51,8 @@ beforeEach(() => {
   mode = "up";
   graphSpans = [];
   current = {
+    [queries.halt]: [sample(0)],
+    [queries.killSwitch]: [],
     [queries.owner]: [sample(1, { worker_owner: "nomad" })],
     [queries.worker]: [sample(1, { node: nodes[0] })],
     [queries.nodes]: nodes.map((node) => sample(1, { node })),
@@ -74,8 +76,8 @@ describeUnless(CHROMIUM ? undefined : "Chromium is not installed", "in Chromium"
       await page.goto(`${address}/user/`);
       await page.waitForSelector('main[aria-busy="false"]');
       const headings = await page.locator("h2").allTextContents();
-      expect(headings.slice(0, 5)).toEqual(["Worker", "Nodes", "Backup lag", "Active alerts", "Events"]);
-      expect(await page.locator(".level").allTextContents()).toEqual(["healthy", "healthy", "healthy"]);
+      expect(headings.slice(0, 6)).toEqual(["Trading", "Worker", "Nodes", "Backup lag", "Active alerts", "Events"]);
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(4).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -83,7 +85,7 @@ describeUnless(CHROMIUM ? undefined : "Chromium is not installed", "in Chromium"
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(["unknown", "unknown", "unknown"]);
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(4).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();
