@@ -27,7 +27,7 @@ afterEach(() => nodes.remove());
 
 test("an undo with nothing to undo leaves no claim", async () => {
   await setUp();
-  expect([await restore(...UNDO), stored(), nodes.told]).toEqual([2, [], []]);
+  expect([await restore(...UNDO), stored(), nodes.calls]).toEqual([2, [], []]);
 });
 
 test("restore and undo stop jobs only in a declared downtime, and --start ends their claim", async () => {
@@ -60,7 +60,7 @@ test.each([
 test("after a restore to another node, the data plane can be deployed, and the app cannot start before that", async () => {
   await setUp(undefined, "server-2");
   expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 1]);
-  expect(nodes.told).toEqual(["stop gvfx-worker", "stop gvfx-api"]);
+  expect(nodes.calls).toEqual(["stop gvfx-worker", "stop gvfx-api"]);
   await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("deploy data-plane");
   await (await claimsIn(kv).takeForDeploy(["data-plane"])).release();
   expect(stored()).toMatchObject([{ kind: "restore" }]);
@@ -69,11 +69,11 @@ test("after a restore to another node, the data plane can be deployed, and the a
 test("--start halts trading after the data plane is up, and before the API starts", async () => {
   await setUp();
   await restore(...IN_PLACE);
-  nodes.told.length = 0;
+  nodes.calls.length = 0;
   expect(await restore("--start")).toBe(0);
-  expect(nodes.told.slice(2)).toEqual(["start gvfx-convex", "halt trading", "start gvfx-api", "start gvfx-worker"]);
-  nodes.told.length = 0;
-  expect([await restore("--start"), nodes.told.includes("halt trading")]).toEqual([0, false]);
+  expect(nodes.calls.slice(2)).toEqual(["start gvfx-convex", "halt trading", "start gvfx-api", "start gvfx-worker"]);
+  nodes.calls.length = 0;
+  expect([await restore("--start"), nodes.calls.includes("halt trading")]).toEqual([0, false]);
 });
 
 test.each([

@@ -56,7 +56,7 @@ describe("commands", () => {
     async (_name, command, scene) => {
       turnOf(DEAD);
       await nodes.restores(scene, command);
-      expect(nodes.told).toEqual([]);
+      expect(nodes.calls).toEqual([]);
       expect(turn()).toEqual([DEAD]);
       expect([
         existsSync(nodes.at("gvfx-postgres/old")),
@@ -90,13 +90,13 @@ describe("commands", () => {
     expect(turn()).toEqual([DEAD]);
     rmSync(nodes.at(OWNER), { recursive: true });
     await nodes.restores("taken over from what is no run", [...UNDO, "--take-over", "../../etc"]);
-    expect(nodes.told).toEqual([]);
+    expect(nodes.calls).toEqual([]);
   });
 
   test("a turn that is neither ended nor anybody's is refused with what mends it", async () => {
     mkdirSync(nodes.at(OWNER));
     await nodes.restores("a turn that is nobody's", IN_PLACE);
-    expect(nodes.told).toEqual([]);
+    expect(nodes.calls).toEqual([]);
   });
 
   test("the turn is this machine's while it lasts, and ends when the work fails too", async () => {
@@ -123,7 +123,7 @@ describe("commands", () => {
       const other = newId();
       meanwhile = (job) => job === "gvfx-postgres" && renameSync(nodes.at(OWNER, turn()[0]), nodes.at(OWNER, other));
       expect((await nodes.gvfx("restore", ...command)).code).toBe(2);
-      expect(nodes.told.filter((line) => line.startsWith("start"))).toEqual([]);
+      expect(nodes.calls.filter((line) => line.startsWith("start"))).toEqual([]);
       expect([
         turn(),
         existsSync(nodes.at("gvfx-postgres/old")),

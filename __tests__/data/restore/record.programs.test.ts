@@ -29,7 +29,7 @@ test("what was proven is put in place without the repository, its key or MinIO's
     existsSync(nodes.at("gvfx-objectstore/new")),
     existsSync(nodes.at("gvfx-restore-01234567")),
   ]).toEqual([true, true, false]);
-  expect(nodes.told.slice(-3)).toEqual(["start gvfx-postgres", "start gvfx-objectstore", "start gvfx-convex"]);
+  expect(nodes.calls.slice(-3)).toEqual(["start gvfx-postgres", "start gvfx-objectstore", "start gvfx-convex"]);
 });
 
 test("a swap that broke off goes on without the repository too", async () => {
@@ -44,7 +44,7 @@ test.each([
   ["fewer digits than a command prints, without a repository", ["--snapshot", "0123456"]],
 ])("%s is not known: the refusal names what needs none", async (scene, which) => {
   await nodes.restores(scene, ["--in-place", ...which, "--confirm", "production"]);
-  expect(nodes.told).toEqual([]);
+  expect(nodes.calls).toEqual([]);
   expect(existsSync(nodes.at("gvfx-postgres/old"))).toBe(true);
 });
 
@@ -66,7 +66,7 @@ test.each([
 ])("a folder %s is not put in place by it", async (_name, damage) => {
   damage();
   await nodes.restores("neither a repository nor a record", IN_PLACE);
-  expect(nodes.told).toEqual([]);
+  expect(nodes.calls).toEqual([]);
 });
 
 test("a record is what was written, and the one that is meant is found by the digits that commands print", () => {

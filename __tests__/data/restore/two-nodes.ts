@@ -35,8 +35,8 @@ export interface TwoNodes {
   ): Promise<{ readonly code: typeof process.exitCode; readonly said: string; readonly complained: string }>;
   /** Runs `gvfx data restore`; what it says is a scene of its transcript. */
   restores(scene: string, args: readonly string[]): Promise<void>;
-  /** What Nomad was told, in turn. */
-  readonly told: string[];
+  /** Job stops, job starts and halts, in order. */
+  readonly calls: string[];
   /** The state that a trading halt returns. */
   halt: TradingState;
   /** Jobs that are stopped. */
@@ -53,7 +53,7 @@ export interface TwoNodes {
 
 /**
  * server-2 is gone, and no repository and no secret can be had.
- * @param onStop is told each job that Nomad is to stop
+ * @param onStop called for each job that is stopped
  * @param pinnedTo node that the data plane's registered jobs name
  */
 export function twoNodes(onStop: (job: string) => unknown = () => undefined, pinnedTo = "server-1"): TwoNodes {
@@ -69,7 +69,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
     nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: join(folder, node.name) })),
   };
   const stopped = new Set<string>();
-  const told: string[] = [];
+  const calls: string[] = [];
   /** Each command happens at a moment of its own. */
   let moment = Date.parse("2026-11-26T12:00:00Z");
   const access: RestoreAccess = {
@@ -88,11 +88,11 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
           state: stopped.has(id) ? ("stopped" as const) : ("running" as const),
           node: /api|worker/.test(id) ? undefined : pinnedTo,
         })),
-      stop: async (id) => (stopped.add(id), told.push(`stop ${id}`), void (await onStop(id))),
-      start: async (id) => (stopped.delete(id), void told.push(`start ${id}`)),
+      stop: async (id) => (stopped.add(id), calls.push(`stop ${id}`), void (await onStop(id))),
+      start: async (id) => (stopped.delete(id), void calls.push(`start ${id}`)),
       stopBackups: async () => [],
     }),
-    haltTrading: async () => (told.push("halt trading"), nodes.halt),
+    haltTrading: async () => (calls.push("halt trading"), nodes.halt),
     sshVariables: { PATH: `${join(folder, "programs")}:${process.env.PATH}`, DOCKER_DOUBLE: join(folder, "engine") },
   };
   const at = (...path: string[]): string => join(folder, "server-1", ...path);
@@ -115,7 +115,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
   const nodes: TwoNodes = {
     at,
     put,
-    told,
+    calls,
     halt: HALTED,
     stopped,
     sh,

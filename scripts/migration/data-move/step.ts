@@ -22,7 +22,7 @@ export interface MoveSettings extends Pick<
   readonly apiStartsAlone: boolean;
   /** TIMESCALE_ switches that are on for the platform's app. */
   readonly switchesOn: readonly string[];
-  /** What legacy's settings are compared with. */
+  /** The platform's app settings, for the comparison with legacy's. */
   readonly platform: PlatformSettings;
   /** The next commands, as they are typed in this environment. */
   readonly commands: {

@@ -67,7 +67,7 @@ export function apiKillSwitch(
       if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
       return result;
     };
-    // The switch's own GET answers "off" when the database fails. This route can be told from its fallback.
+    // The switch's own GET answers "off" when the database fails. This route's fallback has a recognizable id.
     const read = async (): Promise<KillSwitch> => {
       const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
       if (config.id === FALLBACK_CONFIG) throw new Error(`the API at ${address} cannot read its database`);

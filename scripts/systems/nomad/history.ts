@@ -36,7 +36,7 @@ export interface NomadHistory {
   /** Of jobs that run until they are stopped. */
   readonly allocations: readonly PastAllocation[];
   readonly deployments: readonly PastDeployment[];
-  /** Of every job, batch jobs included. @default none */
+  /** Out-of-memory kills in all jobs, including batch jobs. @default none */
   readonly oomKills?: readonly OomKill[];
 }
 
