@@ -150,7 +150,7 @@ function restoreCommand(args: readonly string[]): Scenario {
     const takeOver = list(".gvfx-restore-owner").flatMap((id) => ["--take-over", id]);
     return nodes.gvfx("restore", ...flags, ...takeOver, "--confirm", "production");
   };
-  const isWorkerStopped = () => nodes.told.findLast((line) => line.endsWith(JOBS.worker))?.startsWith("stop") === true;
+  const isWorkerStopped = () => nodes.calls.findLast((line) => line.endsWith(JOBS.worker))?.startsWith("stop") === true;
   return {
     async prepare() {
       for (const volume of RESTORED_VOLUMES) {

@@ -71,7 +71,7 @@ test.each([
   for (const job of restore.stopped) nodes.stopped.add(job);
   const owner = Object.keys(restore.files).find((path) => path.startsWith(".gvfx-restore-owner/"))!;
   const run = async (args: string) => (await nodes.gvfx("restore", ...args.split(" "))).code;
-  expect([await run("--start"), nodes.told]).toEqual([2, []]);
+  expect([await run("--start"), nodes.calls]).toEqual([2, []]);
   expect([await run(`${flags} --confirm production --take-over ${basename(owner)}`), await run("--start")]).toEqual([
     0, 0,
   ]);
