@@ -67,10 +67,15 @@ export function spelled(pair: string): string {
   return canonical(pair) === "GOLDUSDT" ? "Gold-USDT" : pair.toUpperCase();
 }
 
+/** The entry of `pairs` that the app's API uses for a requested pair: XAUTUSDT for Gold-USDT. */
+export function resolvePair(pairs: readonly string[], pair: string): string | undefined {
+  const wanted = GOLD.includes(canonical(pair)) ? "XAUTUSDT" : canonical(pair);
+  return pairs.find((one) => canonical(one) === wanted);
+}
+
 /** Whether the app finds a pair among others. */
 export function hasPair(pairs: readonly string[], pair: string): boolean {
-  const wanted = GOLD.includes(canonical(pair)) ? "XAUTUSDT" : canonical(pair);
-  return pairs.some((one) => canonical(one) === wanted);
+  return resolvePair(pairs, pair) !== undefined;
 }
 
 /** All pairs of the catalog, gold first. */

@@ -1,6 +1,5 @@
 /** Verdicts over what was read of one pair and feed. Pure: what is allowed comes from the environment (`coverage`). */
-import { FEED_RECORDS, FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
-import type { Duration } from "../../../contracts/units";
+import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
@@ -44,7 +43,6 @@ export function assessCandles(
     const series = candleSeries(interval, reading, window, late);
     const ahead = aheadOf(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: `${interval}: ${ahead}` };
-    if (series.rows === 0 && mayBeEmpty(pair)) return { series, verdict: "pass" };
     if (series.rows === 0)
       return {
         series,
@@ -62,12 +60,6 @@ export function assessCandles(
   return cell(pair, "candles", settings, now, judged);
 }
 
-/** The app polls what the exchange does not stream: open interest, and every feed of an unstreamed pair. They share one pace. */
-function allowedSilence(pair: string, feed: Feed, { maxSilence }: CoverageSettings): Duration {
-  const polled = maxSilence.open_interest;
-  return mayBeEmpty(pair) && polled.isLongerThan(maxSilence[feed]) ? polled : maxSilence[feed];
-}
-
 export function assessTimes(
   pair: string,
   feed: Exclude<Feed, "candles">,
@@ -75,14 +67,13 @@ export function assessTimes(
   settings: CoverageSettings,
   now: number,
 ): CoverageCell {
-  const allowed = allowedSilence(pair, feed, settings);
+  const allowed = settings.maxSilence[feed];
   const judge = (): Judged => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: reading.unread };
     const window = windowOf(feed, settings, now);
     const series = timeSeries(reading, window, allowed.milliseconds);
     const ahead = aheadOf(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: ahead };
-    if (series.rows === 0 && mayBeEmpty(pair)) return { series, verdict: "pass" };
     if (series.rows === 0)
       return { series, verdict: "fail", reason: `no rows in the last ${lengthText(now - window.from)}` };
     if (series.gapCount === 0) return { series, verdict: "pass" };

@@ -14,7 +14,7 @@ import { requestApp } from "../../systems/app/request";
 import { appDatabase } from "./app-database";
 import { convexCalls } from "../../systems/convex/queries";
 import { convexMarketData } from "./convex-market-data";
-import type { MarketData } from "./market-data";
+import { withResolvedPairs, type MarketData } from "./market-data";
 import { postgresMarketData } from "./postgres-market-data";
 
 const TOKEN = "API_TOKEN";
@@ -32,10 +32,12 @@ export function backfillAccess(connection: Connection, side: Side, signal?: Abor
   const { markets, tuning } = connection.env;
   const convex = convexAccess(connection, side);
   const inConvex = convexMarketData(convexCalls(convex.address, signal), () => convex.adminKey());
+  const pairs = markets.bingxOverride ?? allPairs(markets);
+  const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
+    ? postgresMarketData(appDatabase(connection, side, signal), pairs, inConvex)
+    : inConvex;
   return {
-    data: inPostgres(tuning.worker, STORE_SWITCHES.marketData)
-      ? postgresMarketData(appDatabase(connection, side, signal), markets.bingxOverride ?? allPairs(markets), inConvex)
-      : inConvex,
+    data: withResolvedPairs(stored, pairs),
     api: async () => {
       const token = await apiToken(connection, side);
       return appApi(await answering(apiAddresses(connection, side), side, signal), token, side);

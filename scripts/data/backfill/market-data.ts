@@ -1,5 +1,5 @@
 /** What a backfill and its proof read from the app's tables: an interface to Convex, or to memory in tests. */
-import type { Feed } from "../../../contracts/markets";
+import { resolvePair, type Feed } from "../../../contracts/markets";
 
 /** The app's lock: while a run of this "feed" is running, a second ingest does nothing and answers with an empty list. */
 export const LOCK_FEED = "__bingx_cycle_lock__";
@@ -34,4 +34,18 @@ export interface MarketData {
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
   /** The newest runs of the app's ingest lock, newest first. */
   lockRuns(): Promise<readonly IngestionRun[]>;
+}
+
+/**
+ * Reads each pair under the name that the app's API serves and backfills. The worker also polls a few rows under the
+ * alias Gold-USDT, whose gaps no backfill can close.
+ */
+export function withResolvedPairs(data: MarketData, pairs: readonly string[]): MarketData {
+  const resolve = (pair: string): string => resolvePair(pairs, pair) ?? pair;
+  return {
+    ...data,
+    openTimes: (pair, interval, from) => data.openTimes(resolve(pair), interval, from),
+    edges: (pair, interval) => data.edges(resolve(pair), interval),
+    times: (feed, pair, from) => data.times(feed, resolve(pair), from),
+  };
 }
