@@ -7,8 +7,6 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { askConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./lab-fixture";
 
 const PAIRS = [...environment.markets.gold, ...environment.markets.crypto];
-/** The app stores it as XAUTUSDT. */
-const ALIAS = "Gold-USDT";
 const FEEDS = 7;
 const GATEWAYS = ["http://127.0.0.1:18787", "http://127.0.0.1:28787"];
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
@@ -38,9 +36,7 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
     const { backfill } = await json<{
       backfill: readonly { readonly pair: string; readonly outcome: string; readonly calls: number }[];
     }>("backfill", "--gold", "--fresh");
-    expect(backfill.map(({ pair, outcome }) => [pair, outcome])).toEqual(
-      backfill.map(({ pair }) => [pair, pair === ALIAS ? "exhausted" : "covered"]),
-    );
+    expect(backfill.map(({ pair, outcome }) => [pair, outcome])).toEqual(backfill.map(({ pair }) => [pair, "covered"]));
     expect(backfill.map(({ pair }) => pair).sort()).toEqual([...PAIRS].sort());
   }, 420_000);
 
@@ -51,7 +47,6 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
     ).toEqual([]);
     expect(report.verdict).toBe("pass");
     expect(report.cells).toHaveLength(PAIRS.length * FEEDS);
-    for (const { series } of report.cells.filter(({ pair }) => pair !== ALIAS))
-      for (const { rows } of series) expect(rows).toBeGreaterThan(0);
+    for (const { series } of report.cells) for (const { rows } of series) expect(rows).toBeGreaterThan(0);
   }, 300_000);
 });

@@ -201,14 +201,6 @@ test.each(PLANTED)("the environment is refused for %s", (_, edits, message) => {
   expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(message);
 });
 
-test.each([
-  ["Gold-USDT", 2, "pass"],
-  ["Gold-USDT", 2.75, "fail"],
-  ["XAUTUSDT", 2, "fail"],
-])(
-  "only an unstreamed pair is judged by the pace of polling: %s, silent for %d minutes: %s",
-  (pair, minutes, verdict) => {
-    const times = [NOW - 3 * MINUTE, NOW - minutes * MINUTE, NOW];
-    expect(assessTimes(pair, "ticker", times, coverage, NOW).verdict).toBe(verdict);
-  },
-);
+test("an alias without rows fails like any other pair", () => {
+  expect(assessTimes("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
+});
