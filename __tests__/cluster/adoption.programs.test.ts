@@ -1,4 +1,5 @@
 /** Adoption's scripts under a real shell, against doubles of the node and its former agent. */
+import { pollUntil } from "../../scripts/command/poll";
 import { formatAdoptionPlan, parseSurveys, surveyScript, type AdoptionPlan } from "../../scripts/deploy/adopt/plan";
 import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./former-agent-double";
 import { NodeDouble } from "./node-double";
@@ -59,6 +60,16 @@ test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
   ["client nas", (node) => node.respond("nodes", [{ Address: "100.64.0.15", Name: "nas", Status: "ready" }])],
   ["could not be listed", (node) => node.unset("api.job.site")],
   ["no job could pull", (node) => node.delete("etc/nomad.d/registry.json")],
+  ["server.data_dir in", (node) => node.configure('server { data_dir = "/mnt/raft" }')],
+  ["server.authoritative_region in", (node) => node.configure('server { authoritative_region = "us" }')],
+  ["server.job_max_count in", (node) => node.configure("server { job_max_count = 1 }")],
+  ["consul.namespace in", (node) => node.configure('consul { namespace = "team" }')],
+  ["driver.allowlist in", (node) => node.configure('client { options = { "driver.allowlist" = "exec, java" } }')],
+  ["driver.blacklist in", (node) => node.configure('client { options { "driver.blacklist" = "qemu,docker" } }')],
+  ["fingerprint.allowlist in", (node) => node.configure('client { options { "fingerprint.allowlist" = "cpu" } }')],
+  ["forbids env", (node) => node.configure('client { template { function_denylist = ["plugin", "env"] } }')],
+  ["client.node_max_allocs in", (node) => node.configure("client { node_max_allocs = 5 }")],
+  ["reserves 8787", (node) => node.configure('client { reserved { reserved_ports = "22,8500-8800" } }')],
   ["Nomad job default/gvfx-worker.", (node) => node.job("gvfx-worker")],
   ["Nomad job default/bot.", (node) => node.job("bot", { args: ["run", "src/jobs/worker.ts"] })],
   ["in namespace gvfx", (node) => node.job("site", {}, { Namespace: "gvfx" })],
@@ -140,19 +151,111 @@ test.concurrent("resumes when the others have switched and the former cluster ha
   expect((await switched(node)).read(UNIT)).toContain("-config=/etc/nomad.d/adopted");
 });
 
-test.concurrent(
-  "resumes after the new agent failed to start, without keeping our files as the former ones",
-  async () => {
+describe("a failed switch", () => {
+  const isRestored = (node: NodeDouble): boolean =>
+    node.has(`${KEPT}/restored`) && !node.has("etc/systemd/system/gvfx-adoption.service");
+
+  test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
+    ["the new agent did not stay up", (node) => node.set("broken.nomad")],
+    [`${SERVERS[2]} runs its former agent`, (node) => node.unset(`healthy.${SERVERS[2]}`)],
+    [
+      `these agents were not healthy: ${SERVERS[2]}`,
+      (node) => node.set("during-restart", `cd "$WORLD"; rm api.status.peers healthy.${SERVERS[2]}`),
+    ],
+  ])("restores the former agent: %s", async (reason, arrange) => {
+    const node = track(new FormerAgentDouble());
+    await node.run("prepare");
+    arrange(node);
+    const { status, stderr, log } = await node.run("start");
+    expect(stderr).toContain(reason);
+    expect(stderr).toContain("rolled back; nomad.service runs with its former configuration");
+    expect([status, isRestored(node), node.read(UNIT)]).toEqual([1, true, "former unit"]);
+    expect(log.filter((line) => /^stop|^start nomad/.test(line))).toEqual([
+      "stop nomad.service KillMode=process KillSignal=SIGKILL",
+      "stop nomad.service KillMode=process KillSignal=SIGKILL",
+      "start nomad.service",
+    ]);
+  });
+
+  test.concurrent("is rolled back after the deploy's script was killed", async () => {
     const node = track(new FormerAgentDouble());
     await node.run("prepare");
     node.set("broken.nomad");
-    expect(await node.run("start")).toMatchObject({ status: 1, stderr: expect.stringContaining(`${KEPT}/rollback`) });
+    // Its ancestors are the double of systemctl, the subshell that holds the lock, and the script.
+    node.set(
+      "during-restart",
+      'up() { cut -d " " -f 4 /proc/$1/stat; }; lock=$(up $PPID); kill -KILL $(up $lock) $lock',
+    );
+    expect((await node.run("start")).status).toBeNull();
+    expect(await pollUntil(async () => isRestored(node), Boolean, { ms: 20_000, everyMs: 100 })).toBe(true);
+    expect(node.read(UNIT)).toBe("former unit");
+  });
+
+  test.concurrent("can be repeated, without keeping our files as the former ones", async () => {
+    const node = track(new FormerAgentDouble());
+    await node.run("prepare");
+    node.set("broken.nomad");
+    await node.run("start");
     node.unset("broken.nomad");
-    await switched(node);
+    node.runFormerAgent();
+    node.write("etc/nomad.d/registry.json", "{}");
+    // Terraform repeats only the failed step.
+    const { stderr, log } = await node.run("start");
+    expect([stderr, log.filter((line) => line.includes('"MinQuorum":3')).length]).toEqual(["", 1]);
     expect(node.read("etc/nomad.d/agent.json")).toContain('"1h"');
     expect(node.read(`${KEPT}/files${node.root}/${UNIT}`)).toBe("former unit");
-  },
-);
+  });
+
+  test.concurrent("blocks another deploy until it is rolled back", async () => {
+    const node = track(new FormerAgentDouble());
+    node.set("active.gvfx-adoption.service");
+    expect(await node.run("start")).toMatchObject({ status: 1, log: [] });
+  });
+});
+
+test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
+  ["the other servers were not ready", (node) => node.respond("vars", [{ Path: "gvfx-adoption/100-64-0-11" }])],
+  ["rejects the merged configuration", (node) => node.set("trial-error", "==> a startup check failed\n")],
+])("stops no agent when %s", async (message, arrange) => {
+  const node = track(new FormerAgentDouble());
+  arrange(node);
+  const { status, stderr, log } = await node.run("start");
+  expect(stderr).toContain(message);
+  expect([status, log.filter((line) => /^(stop|restart)/.test(line)), node.read(UNIT)]).toEqual([1, [], "former unit"]);
+});
+
+test.concurrent("the plan shows each replaced setting, and no secret", async () => {
+  const node = track(new FormerAgentDouble());
+  node.configure(`
+    advertise { http = "100.64.0.11:4646" }
+    consul { token = "consul-secret" }
+    tls { verify_https_client = true }
+    server { start_join = ["a", "b"], encrypt = "gossip-secret", node_gc_threshold = "1h", authoritative_region = "global" }
+    client {
+      reserved { memory = 4096, cpu = 0, reserved_ports = "22" }
+      host_network "tailnet" { interface = "tailscale0" }
+      options { "driver.allowlist" = "exec,docker" }
+    }`);
+  const plan = (await survey(node))!;
+  expect(plan.problems).toEqual([]);
+  expect(plan.agents[0].replaced.map(({ path, from, to }) => [path, from, to])).toEqual([
+    ["consul.token", "(hidden)", "(hidden)"],
+    ["tls.verify_https_client", "true", "false"],
+    ["server.start_join", "[a,b]", ""],
+    ["server.encrypt", "(hidden)", ""],
+    ["client.reserved.memory", "4096", "1024"],
+    ["client.host_network.tailnet.interface", "tailscale0", ""],
+  ]);
+  expect(formatAdoptionPlan(plan).join("\n")).toMatch(
+    /reserved.memory = 4096 becomes 1024: .* reserved.memory \(server-1\)/,
+  );
+});
+
+test.concurrent("the refusal of an app that runs as Nomad jobs keeps its data running", async () => {
+  const node = track(new FormerAgentDouble());
+  node.job("gvfx-convex");
+  expect((await survey(node))?.problems[0].fix).toMatch(/^Deploy to other machines.* Keep their Convex/);
+});
 
 test.concurrent.each(["2.0.5", "1.11.3"])("the rollback restores a node that ran %s", async (version) => {
   const node = track(new FormerAgentDouble());

@@ -18,10 +18,9 @@ export class FormerAgentDouble extends NodeDouble {
     this.write("etc/systemd/system/nomad.service", "former unit");
     this.write("etc/systemd/system/nomad.service.d/limits.conf", "former drop-in");
     this.write("var/lib/nomad/server/raft/raft.db", "state");
-    this.set("processes", "4026 7 /usr/bin/nomad agent -config /etc/nomad.d\n");
+    this.runFormerAgent();
     this.set("former-unit", "nomad.service\n");
     this.set("unit.nomad.service", `${this.root}/etc/systemd/system/nomad.service\n`);
-    this.set("active.nomad");
 
     this.agent();
     this.set("api.status.peers", JSON.stringify(SERVERS.map((address) => `${address}:4647`)));
@@ -38,6 +37,23 @@ export class FormerAgentDouble extends NodeDouble {
     ]);
     this.respond("allocations", [{ ClientStatus: "running", JobID: "site", Namespace: "default", NodeName: "laptop" }]);
     this.job("site");
+    // The other two servers are ready to switch, and healthy afterwards.
+    this.respond(
+      "vars",
+      SERVERS.map((Path) => ({ Path })),
+    );
+    for (const address of SERVERS.slice(1)) this.set(`healthy.${address}`);
+  }
+
+  runFormerAgent(): void {
+    this.set("processes", "4026 7 /usr/bin/nomad agent -config /etc/nomad.d\n");
+    this.set("active.nomad");
+  }
+
+  /** Replaces the agent's only configuration file. */
+  configure(content: string, name: string = "nomad.hcl"): void {
+    this.write(`etc/nomad.d/${name}`, content);
+    this.agent({ Files: [`${this.root}/etc/nomad.d/${name}`] });
   }
 
   /** @param path below /v1, with dots for slashes */

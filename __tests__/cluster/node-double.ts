@@ -29,6 +29,8 @@ const TIMINGS: ApplyTimings = {
   stable: Duration.seconds(0),
   consulWait: Duration.seconds(1),
   poll: Duration.ms(200),
+  switchWait: Duration.seconds(5),
+  switchGrace: Duration.seconds(0),
 };
 
 const program = (name: string, version: string): string => `#!/bin/sh\necho '${name} v${version}'\n`;
@@ -46,11 +48,23 @@ case $1 in
   restart)
     echo "restart $2" >>"$WORLD/log"
     rm -f "$WORLD/active.$2"
+    [ ! -e "$WORLD/during-restart" ] || sh "$WORLD/during-restart"
     [ ! -e "$WORLD/broken.$2" ] || exit 1
     touch "$WORLD/active.$2"
     [ "$2" != nomad ] || { touch "$WORLD/healthy.$SELF"; [ -e "$WORLD/peers.$SELF" ] || printf '[]' >"$WORLD/peers.$SELF"; } ;;
-  *) echo "$*" >>"$WORLD/log" ;;
+  *)
+    echo "$*" >>"$WORLD/log"
+    [ "$*" = 'start gvfx-adoption.service' ] || exit 0
+    touch "$WORLD/active.$2"
+    { sh "$WORLD/../var/lib/gvfx-adoption/watchdog"; rm "$WORLD/active.$2"; } </dev/null >/dev/null 2>&1 9>&- & ;;
 esac`;
+
+/** Stands for the trial's Nomad server too. */
+const UNSHARE = `
+[ "$3" != true ] || exit 0
+echo '==> Nomad agent started!'
+[ ! -e "$WORLD/trial-error" ] || { cat "$WORLD/trial-error"; exit 1; }
+exec sleep 30`;
 
 const PS = `
 case $* in
@@ -110,6 +124,8 @@ export class NodeDouble {
     tool("curl", CURL);
     tool("ps", PS);
     tool("sync", ":");
+    tool("unshare", UNSHARE);
+    tool("journalctl", "echo journal of nomad");
     this.set("consul-self", JSON.stringify({ Config: { NodeName: node } }));
     this.set("processes", "4026 1 /sbin/init\n");
     tool("id", "echo 0");

@@ -3,6 +3,8 @@
  * Every gvfx command is typed on the lab's laptop, in a fresh clone, with the environment file that `init` wrote.
  */
 import { readFileSync } from "node:fs";
+import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
+import { ADOPTION_STATE } from "../../constructs/cluster/paths";
 import { CLIENT } from "../../constructs/lab/members";
 import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
 import { IMAGE_ROLES } from "../../contracts/images";
@@ -23,6 +25,8 @@ import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
 const GVFX = "npm run -s gvfx --";
 const NODES = ["server-1", "server-2", "witness"];
 const RECOVER_WITHIN_S = 300;
+/** In /run, because the switch removes the drop-ins in /etc. */
+const PLANTED = "/run/systemd/system/nomad.service.d";
 
 let recorder: WorkerTicks | undefined;
 const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
@@ -99,8 +103,28 @@ async function readTheirs(): Promise<string[]> {
   ]);
 }
 
+/** Runs a shell command before the platform's agent starts, and not before the former one. */
+async function plantAtSwitch(node: string, command: string): Promise<void> {
+  const script = `[ -e /etc/nomad.d/agent.json ] || exit 0\n${command}`;
+  const dropIn = `[Service]\nExecStartPre=/bin/sh ${PLANTED}/fault`;
+  await shell(
+    node,
+    `mkdir -p ${PLANTED}; cd ${PLANTED}; echo ${quoted(script)} >fault; echo ${quoted(dropIn)} >fault.conf; systemctl daemon-reload`,
+  );
+}
+
+/** When a node's switch began, and when its rollback had written to the former cluster's leader, in seconds. */
+async function readSwitchTimes(node: string): Promise<number[]> {
+  const script = `cd ${ADOPTION_STATE}; grep -q 'rolled back;' rollback.log; stat -c %Y watchdog rollback.log`;
+  return (await shell(node, script)).split("\n").map(Number);
+}
+
+const askFormerCluster = (command: string) =>
+  shell("server-2", `NOMAD_ADDR=http://${environment.nodes[1].tailnetAddress}:4646 nomad ${command}`);
+
 describeUnless(labMissing(), "existing machines", () => {
   const commands = readReadmeCommands();
+  const deploy = `${commands[2]} --yes --dotenv /home/operator/secrets.env`;
   let theirs: string[];
   let began: number;
 
@@ -128,11 +152,37 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(commands[1]);
   });
 
-  step("deploy reaches a healthy platform", 30, async () => {
+  step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
     theirs = await readTheirs();
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
     await onLaptop("cat >/home/operator/secrets.env", { input: secrets });
-    const output = await type(`${commands[2]} --yes --dotenv /home/operator/secrets.env`);
+    await plantAtSwitch("server-2", "exit 1");
+    await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
+
+    const attemptBegan = Date.now();
+    const output = await type(deploy, { accept: [1] });
+    expect(output).toMatch(/server\.start_join = .* is removed[^]*the switch failed/);
+    await eventually(90, async () => {
+      for (const node of NODES) await shell(node, `test ! -e /etc/systemd/system/${WATCHDOG_UNIT}`);
+    });
+    const times = await Promise.all(NODES.map(readSwitchTimes));
+    const downSeconds = Math.max(...times.map(([, restored]) => restored)) - Math.min(...times.map(([armed]) => armed));
+    log(`  the former cluster served ${downSeconds} s after the switch began`);
+    expect(downSeconds).toBeLessThanOrEqual(90);
+    await eventually(60, async () => {
+      await askFormerCluster("operator autopilot health");
+      expect(await askFormerCluster("node status -t '{{range .}}{{.Status}} {{end}}'")).toBe("ready ready ready");
+    });
+    expect(
+      await askFormerCluster("job allocs -t '{{range .}}{{.DesiredStatus}} {{.ClientStatus}}{{end}}' reports"),
+    ).toBe("run running");
+    expect(await readTheirs()).toEqual(theirs);
+    for (const node of NODES) await shell(node, `rm -rf ${PLANTED}; systemctl daemon-reload`);
+    began += Date.now() - attemptBegan;
+  });
+
+  step("deploy reaches a healthy platform", 30, async () => {
+    const output = await type(deploy);
     log(`  init, doctor and deploy took ${secondsSince(began)} s`);
     expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
     await awaitHealthy();

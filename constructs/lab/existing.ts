@@ -8,6 +8,18 @@ import type { MachineFile } from "./machine";
 /** The host volume that the cluster offered before, on both app nodes. */
 export const FOREIGN_VOLUME = "reports";
 
+const EMPTY_VAULT_SETTINGS: readonly string[] = [
+  "ca_file",
+  "ca_path",
+  "cert_file",
+  "create_from_role",
+  "key_file",
+  "namespace",
+  "task_token_ttl",
+  "tls_server_name",
+  "token",
+];
+
 export class ExistingAgents extends Construct {
   /** Secret id of Consul's first management token. Sensitive. */
   readonly managementToken: string;
@@ -28,7 +40,11 @@ export class ExistingAgents extends Construct {
   filesOf(name: string, address: string): MachineFile[] {
     const isServer = this.environment.consul.servers.includes(address);
     return [
-      { path: "/etc/nomad.d/nomad.hcl", content: this.nomadConfig(name, address, isServer) },
+      { path: "/etc/nomad.d/base.hcl", content: this.nomadBase(name, address) },
+      ...(isServer ? [{ path: "/etc/nomad.d/server.hcl", content: this.nomadServer() }] : []),
+      ...(name === this.environment.witness.name
+        ? []
+        : [{ path: "/etc/nomad.d/client.hcl", content: this.nomadClient(name) }]),
       ...(isServer ? [{ path: "/etc/consul.d/consul.hcl", content: this.consulConfig(name, address) }] : []),
     ];
   }
@@ -54,53 +70,82 @@ acl {
 `;
   }
 
-  /** No TLS, ACLs or gossip key. */
-  private nomadConfig(name: string, address: string, isServer: boolean): string {
-    const { consul, nomad, witness } = this.environment;
-    const servers = JSON.stringify(consul.servers);
-    const server = `server {
-  enabled = true
-  bootstrap_expect = 3
-  server_join {
-    retry_join = ${servers}
-    retry_interval = "2s"
-  }
+  /**
+   * No TLS, ACLs or gossip key. The three Nomad files have the default values of the Ansible role ansible-community/ansible-nomad,
+   * except its raft_protocol (2), which Nomad refuses, its update check, and its node ID from the host, which containers share.
+   */
+  private nomadBase(name: string, address: string): string {
+    const { region, datacenter, dataDir } = this.environment.nomad;
+    return `name = "${name}"
+region = "${region}"
+datacenter = "${datacenter}"
+data_dir = "${dataDir}"
+bind_addr = "${address}"
+advertise { http = "${address}:4646", rpc = "${address}:4647", serf = "${address}:4648" }
+ports { http = 4646, rpc = 4647, serf = 4648 }
+log_level = "INFO"
+enable_syslog = true
+enable_debug = false
+disable_update_check = true
+leave_on_interrupt = false
+leave_on_terminate = true
+acl { enabled = false, policy_ttl = "30s", token_ttl = "30s", replication_token = "" }
+vault {
+  enabled = false
+  address = "0.0.0.0"
+  allow_unauthenticated = true
+  tls_skip_verify = false
+${EMPTY_VAULT_SETTINGS.map((key) => `  ${key} = ""`).join("\n")}
 }
 `;
-    const client = `client {
+  }
+
+  private nomadServer(): string {
+    return `server {
   enabled = true
-  servers = ${servers}
-  meta {
-    rack = "${name}"
+  bootstrap_expect = 3
+  start_join = ${JSON.stringify(this.environment.consul.servers)}
+  rejoin_after_leave = false
+  encrypt = ""
+  raft_protocol = 3
+  raft_multiplier = 1
+  num_schedulers = 2
+  enabled_schedulers = ["service", "batch", "system"]
+  deployment_gc_threshold = "1h"
+  eval_gc_threshold = "1h"
+  job_gc_threshold = "4h"
+  node_gc_threshold = "24h"
+}
+`;
   }
-  host_volume "${FOREIGN_VOLUME}" {
-    path = "/var/tmp"
-  }
-  options {
-    "fingerprint.denylist" = "env_aws,env_azure,env_digitalocean,env_gce"
-  }
+
+  /** With the metadata, the volume and the drivers that the operator's jobs use. */
+  private nomadClient(name: string): string {
+    return `client {
+  enabled = true
+  servers = ${JSON.stringify(this.environment.consul.servers.map((address) => `${address}:4647`))}
+  node_class = ""
+  cpu_total_compute = 0
+  network_speed = 0
+  max_kill_timeout = "30s"
+  reserved { cpu = 0, disk = 0, memory = 0 }
+  gc_disk_usage_threshold = 80
+  gc_inode_usage_threshold = 70
+  gc_interval = "1m"
+  gc_max_allocs = "50"
+  gc_parallel_destroys = 2
+  meta { rack = "${name}" }
+  host_volume "${FOREIGN_VOLUME}" { path = "/var/tmp" }
+  options { "fingerprint.denylist" = "env_aws,env_azure,env_digitalocean,env_gce" }
 }
 plugin "docker" {
   config {
-    volumes {
-      enabled = true
-    }
+    volumes { enabled = true }
   }
 }
 plugin "raw_exec" {
-  config {
-    enabled = true
-  }
+  config { enabled = true }
 }
 `;
-    return `name = "${name}"
-data_dir = "${nomad.dataDir}"
-disable_update_check = true
-advertise {
-  http = "${address}"
-  rpc = "${address}"
-  serf = "${address}"
-}
-${isServer ? server : ""}${name === witness.name ? "" : client}`;
   }
 }

@@ -2,6 +2,7 @@
 import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
 import { CLIENT } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
+import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { pollUntil } from "../command/poll";
@@ -60,6 +61,9 @@ export async function startForeignWork(env: Environment, consulToken: string, im
   const done = "/var/lib/lab-foreign-work";
   const script = [
     `[ ! -e ${done} ] || exit 0`,
+    `export NOMAD_ADDR=http://${env.nodes[1].tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`,
+    // start_join tries once, and the machines may not have reached each other then.
+    `nomad server join ${env.consul.servers.join(" ")}`,
     `CONSUL_HTTP_TOKEN=${consulToken} consul kv put ${FOREIGN_KEY} hello`,
     ...Object.entries(foreignJobs(node, image)).flatMap(([name, job]) => [
       `nomad job run -detach - <<'JOB'\n${job}\nJOB`,

@@ -10,5 +10,6 @@ export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs
 export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
 
 export const APP_JOBS_FIX =
-  "Stop each of them (nomad job stop -namespace=NAMESPACE JOB), or deploy to other machines. " +
-  "The platform does not migrate from these jobs or their data; see docs/guides/adopt.md";
+  "Deploy to other machines, because the platform does not migrate from these jobs. " +
+  "Keep their Convex, Postgres and object store running: they hold the app's data. " +
+  "If a job is only a leftover of an app that now runs elsewhere, see docs/guides/adopt.md";

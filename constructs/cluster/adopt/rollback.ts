@@ -25,12 +25,15 @@ kill_agent() { # UNIT
 
 /** Follows the settings that `keep` writes. Every step can be repeated. */
 export const ROLLBACK = String.raw`
-say() { printf '%s: %s\n' "$node" "$*"; }
+say() { printf '%s: %s\n' "$node" "$*" || true; }
 fail() { say "ERROR: $*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "needs root. Fix: sudo $0"
 ${KILL_AGENT}
 # A dropped SSH session must not leave the node without an agent.
 trap '' HUP PIPE
+# Waits for a switch or another rollback on this node, unless it hangs.
+exec 9>"$kept/lock"
+flock --wait 20 9 || true
 
 if [ ! -e "$kept/restored" ]; then
   [ ! -e "$kept/switching" ] && [ ! -e "$kept/switched" ] || kill_agent nomad.service

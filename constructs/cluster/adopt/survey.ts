@@ -3,6 +3,8 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { ADOPTION_STATE, adoptedConfigDir } from "../paths";
 import { APP_JOB_CONTENT, APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-jobs";
+import { CONFIG_READER } from "./config-reader";
+import { SETTINGS } from "./settings";
 
 /** Nomad upgrades in place across two feature releases, and 1.10 removed settings that older agents may depend on. */
 const OLDEST_VERSION = "1.10.0";
@@ -33,6 +35,7 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
     datacenter: nomad.datacenter,
     namespace: nomad.namespace,
     nomad_data: root + nomad.dataDir,
+    static_ports: [...Object.values(env.ports), ...(env.metrics ? [env.metrics.port] : [])].join(" "),
     nomad_version: versions.nomad.version,
     kept: root + ADOPTION_STATE,
     adopted_config: root + adoptedConfigDir(env),
@@ -95,19 +98,21 @@ read_agent() {
 
 setting() { values "$self" "config\.$1"; }
 former_version() { values "$self" 'member\.Tags\.build'; }
-former_name() { values "$self" 'member\.Name' | sed 's/\.[^.]*$//'; }
+former_name() { values "$self" 'member\.Name' | sed "s/\.$region\$//"; }
 former_unit() { ps -o unit= -p "$former" | tr -d ' '; }
 config_files() { setting 'Files\.[0-9]*' | sed "s|^[^/]|$(readlink "/proc/$former/cwd" 2>/dev/null)/&|"; }
 
-# Whether a server has switched already. The former cluster may then have no leader, and the only way is forward.
-under_way() {
-  [ -e "$kept/ready" ] || return 1
-  [ ! -e "$kept/switching" ] || return 0
+any_server_switched() {
   for peer in $server_addresses; do
     # Only asks whether the peer speaks TLS: nothing is sent, and the answer is not read.
     ! curl --silent --insecure --max-time 4 --noproxy '*' --output /dev/null "https://$peer:${nomadHttp}/v1/status/peers?stale" </dev/null || return 0
   done
   return 1
+}
+
+# Whether a switch has begun. The former cluster may then have no leader, so it cannot be inspected.
+under_way() {
+  [ -e "$kept/ready" ] && { [ -e "$kept/switching" ] || any_server_switched; }
 }
 `;
 
@@ -221,7 +226,7 @@ survey_jobs() {
   done
 }
 
-# Prints tab-separated lines: agent, file, client, job, allocation, note, problem. Prints "resume" once a server has switched.
+# Prints tab-separated lines: agent, file, setting, client, job, allocation, note, problem. Prints "resume" once a server has switched.
 survey() {
   if under_way; then
     echo resume
@@ -242,13 +247,14 @@ survey() {
     return 0
   fi
   survey_agent
+  survey_settings
   survey_servers
   { survey_clients && survey_jobs; } || problem "its clients and jobs could not be listed" "Check that the cluster has a leader (nomad server members)"
 }
 `;
 
 /** Defines `survey`, which changes nothing. Needs `$former` (see `former_agent`), and root. */
-export const SURVEY = FORMER_API + CHECKS;
+export const SURVEY = FORMER_API + CONFIG_READER + SETTINGS + CHECKS;
 
 /** Ends the script when this node's agent cannot be adopted. Needs SURVEY and `fail`. */
 export const REFUSE_UNADOPTABLE = String.raw`

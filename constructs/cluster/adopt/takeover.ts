@@ -1,6 +1,8 @@
-/** Shell: keeps what adoption replaces, carries the former configuration over, and switches agents. */
+/** Shell: keeps what adoption replaces, and carries the former configuration over. */
 import { IMAGE_DELAY } from "../nomad-agent";
 import { KILL_AGENT, ROLLBACK } from "./rollback";
+import { SWITCH } from "./switch";
+import { TRIAL } from "./trial";
 
 const KEEP = String.raw`
 assign() { printf "%s='%s'\n" "$1" "$(printf '%s' "$2" | sed "s/'/'\\\\''/g")"; }
@@ -29,6 +31,8 @@ keep() {
   # What an earlier adoption kept stays available.
   [ ! -e "$kept/restored" ] || mv "$kept" "$kept.$(date +%Y%m%d%H%M%S)"
   mkdir -p "$kept"
+  rm -f "$kept/ready"
+  ready_mark DELETE "$address" || true
   keep_cluster
   unit=$(former_unit)
   if [ ! -e "$kept/replaced" ]; then
@@ -55,15 +59,13 @@ keep() {
   chmod 0700 "$kept/rollback.new"
   mv -f "$kept/rollback.new" "$kept/rollback"
   carry_over
-  sync
-  touch "$kept/ready"
   say "kept a Raft snapshot and the former files in $kept"
 }
 `;
 
 /**
- * The new agent reads copies of the former files first, and the platform's after them. Nomad merges them, with two
- * exceptions that are handled here: a later file cannot turn a switch off, and a plugin's block replaces the earlier one whole.
+ * The new agent reads copies of the former files first, with the resets of settings.ts, and the platform's after them.
+ * A plugin's block replaces an earlier one whole, so the Docker plugin's is merged here.
  */
 const CARRY_OVER = String.raw`
 # Nomad 2.0 reports a plugin's configuration with its defaults, and with null for what is unset, which it does not read back.
@@ -82,7 +84,7 @@ carry_over() {
     order=$((order + 1))
     copy=$adopted_config/$order-$(basename "$file")
     case $copy in *.hcl | *.json) ;; *) copy=$copy.hcl ;; esac
-    sed -E 's/(leave_on_(interrupt|terminate)"?[[:space:]]*[=:][[:space:]]*"?)true/\1false/g' "$file" >"$copy"
+    copy_config "$file" >"$copy"
   done
   # Without a plugin block, the client options in the platform's file apply.
   index=$(printf '%s\n' "$self" | sed -n 's/^config\.Plugins\.\([0-9]*\)\.Name=docker$/\1/p')
@@ -96,38 +98,7 @@ carry_over() {
     printf '%s\n}] }] }] }\n' "$docker" | sed 's/"image_delay": "3m"/"image_delay": "${IMAGE_DELAY}"/'
   } >"$adopted_config/999-docker.json"
 }
-
-check_merged_config() {
-  cp "$(staged "$nomad_config")" "$work/agent.json"
-  checker=$programs/nomad
-  [ ! -f "$work/nomad" ] || checker=$work/nomad
-  verdict=$("$checker" config validate "$adopted_config" "$work/agent.json" 2>&1) ||
-    fail "Nomad $nomad_version rejects the former configuration, so the agent was not changed: $verdict. Fix: correct the original file, restart the agent and deploy again"
-}
-`;
-
-const SWITCH = String.raw`
-# The autopilot block of a configuration is read only when a cluster is formed.
-set_min_quorum() {
-  api /v1/operator/autopilot/configuration --output /dev/null --request PUT \
-    --data-binary "$(sed "s/\"MinQuorum\":[0-9]*/\"MinQuorum\":$servers/" "$kept/autopilot.json")" ||
-    fail "could not set autopilot's min_quorum; the former agent still runs. Fix: check that the cluster has a leader, and deploy again"
-}
-
-# Until its turn, a switched server waits an hour for silent clients. Their allocations then outlast the switch, and an interruption of it.
-tolerate_silent_clients() {
-  sed -i -E 's/("(heartbeat_grace|failover_heartbeat_ttl)": )"[^"]*"/\1"1h"/' "$(staged "$nomad_config")"
-}
-
-begin_switch() {
-  # From here to the start of the new agent, a dropped SSH session must not end the script.
-  trap '' HUP INT PIPE
-  touch "$kept/switching"
-  unit=$(former_unit)
-  [ "$unit" = nomad.service ] || systemctl disable --quiet "$unit"
-  rm -rf "$drop_ins"
-}
 `;
 
 /** Needs SURVEY, BUNDLE_FILES and the settings of `applySettings`. */
-export const TAKEOVER = [KILL_AGENT, KEEP, CARRY_OVER, SWITCH].join("");
+export const TAKEOVER = [KILL_AGENT, KEEP, CARRY_OVER, TRIAL, SWITCH].join("");

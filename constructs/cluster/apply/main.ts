@@ -14,6 +14,7 @@ done
 # The first boot of a new machine still installs packages.
 if command -v cloud-init >/dev/null 2>&1; then timeout "$settle_wait" cloud-init status --wait >/dev/null 2>&1 || true; fi
 
+[ "$adopt" = no ] || refuse_during_switch
 unpack
 ca=$(staged "$ca_file")
 
@@ -31,10 +32,12 @@ fi
 [ "$existing_consul" = yes ] || add_consul_trust
 if [ "$existing_consul" = yes ] && [ "$mode" != start ]; then await_existing_consul; fi
 
-if [ -n "$former" ] && ! under_way; then
-  [ "$mode" != prepare ] || refuse_unadoptable
-  # A deploy that resumes much later keeps the present state.
-  if [ "$mode" = prepare ] || [ -z "$(find "$kept/ready" -mmin -10 2>/dev/null)" ]; then keep; fi
+# A deploy that resumes after a rollback, or much later, prepares again with the present state.
+prepares=no
+if [ -n "$former" ] && ! under_way && { [ "$mode" = prepare ] || [ -z "$(find "$kept/ready" -mmin -10 2>/dev/null)" ]; }; then
+  prepares=yes
+  refuse_unadoptable
+  keep
 fi
 
 # Before the first change, so an interrupted deploy resumes on a node that it knows as its own.
@@ -46,14 +49,14 @@ if [ "$existing_consul" = yes ]; then touch "$state/foreign-consul"; else rm -f 
 [ "$existing_consul" = yes ] || program_ready consul "$consul_version" "$consul_url" "$consul_sha256"
 program_ready nomad "$nomad_version" "$nomad_url" "$nomad_sha256"
 
-[ -z "$former" ] || check_merged_config
+[ "$prepares" = no ] || check_merged_config
 if [ "$mode" = start ] && [ "$adopt" = yes ] && { [ -n "$former" ] || [ -e "$kept/switching" ]; }; then tolerate_silent_clients; fi
 
 restart_nomad=no
-if [ -n "$former" ] || out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
+if [ -z "$former" ] && out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
 
 # What does not take part cannot be missed. Before the first election nothing does.
-if [ "$restart_nomad" = yes ] && [ -z "$former" ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
+if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
 
 mkdir -p "$nomad_data"
 [ "$adopt" = no ] || mkdir -p "$adopted_config"
@@ -80,19 +83,27 @@ fi
 [ "$existing_consul" = yes ] || apply_consul
 program_place nomad
 
+if [ "$prepares" = yes ]; then
+  set_min_quorum
+  sync
+  touch "$kept/ready"
+fi
 if [ "$mode" = prepare ]; then
-  under_way || set_min_quorum
   say "ready to switch"
   exit 0
 fi
+if [ -n "$former" ]; then
+  switch_agents
+  remember nomad "$nomad_version"
+  say "switched, in a healthy cluster of $servers"
+  exit 0
+fi
 
-[ -z "$former" ] || begin_switch
 [ "$adopt" = no ] || [ ! -e "$kept/switching" ] ||
   fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/guides/adopt.md)"
 write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad
-[ -z "$former" ] || kill_agent "$unit"
 
 if [ "$restart_nomad" = yes ]; then
   say "restarts nomad"

@@ -7,11 +7,12 @@ import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "../adopt/survey";
+import { WATCHDOG_UNIT } from "../adopt/switch";
 import { TAKEOVER } from "../adopt/takeover";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
 import { dockerSettings, volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
-import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, STAGING } from "../paths";
+import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, STAGING, UNITS } from "../paths";
 import { CONSUL_USER } from "../units";
 import { CONSUL_AGENT } from "./consul";
 import { BUNDLE_FILES } from "./files";
@@ -37,6 +38,10 @@ export interface ApplyTimings {
   readonly consulWait: Duration;
   /** Between two looks. @default 2 s: three requests each, nothing to a server */
   readonly poll: Duration;
+  /** Time for an adopted cluster to become healthy before it is rolled back. @default 60 s: the former one then serves within 90 s */
+  readonly switchWait?: Duration;
+  /** Time for the other servers to stop their former agents. @default 15 s: a former leader marks a silent client down after 20 s */
+  readonly switchGrace?: Duration;
 }
 
 export const APPLY_TIMINGS: ApplyTimings = {
@@ -88,6 +93,11 @@ export function applySettings(
     ...adoptionSettings(env, node.name, root),
     ...(env.nomad.adopt && {
       nomad_config: root + nomad.config,
+      nomad_certificate: root + nomad.certificate,
+      nomad_key: root + nomad.key,
+      watchdog_unit: `${root}${UNITS}/${WATCHDOG_UNIT}`,
+      switch_wait: `${timings.switchWait?.seconds ?? 60}`,
+      switch_grace: `${timings.switchGrace?.seconds ?? 15}`,
       stray_config:
         credentials.delivery === "node-file" && posix.dirname(credentials.path) === env.nomad.configDir
           ? root + credentials.path
@@ -144,7 +154,8 @@ umask 077
 export LC_ALL=C
 PATH=$PATH:/usr/sbin:/sbin
 
-say() { printf '%s: %s\n' "$node" "$*"; }
+# A closed terminal must not end the script.
+say() { printf '%s: %s\n' "$node" "$*" || true; }
 fail_hint=
 fail() {
   printf '%s: ERROR: %s%s\n' "$node" "$*" "$fail_hint" >&2

@@ -4,6 +4,7 @@ import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/a
 import { formatSettings } from "../../../constructs/cluster/apply/script";
 import type { Environment } from "../../../environments/schema";
 import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
+import { findReplacedSettings, formatReplacedSetting, type ReplacedSetting } from "./replaced-settings";
 
 export interface AdoptionProblem {
   /** The nodes that report it, separated by commas. */
@@ -20,6 +21,8 @@ export interface FormerAgent {
   readonly version: string;
   readonly unit: string;
   readonly files: readonly string[];
+  /** Settings of those files that get another value. */
+  readonly replaced: readonly ReplacedSetting[];
 }
 
 export interface AdoptionPlan {
@@ -96,6 +99,13 @@ export function parseSurveys(
       version,
       unit,
       files: linesOf("file").flatMap((line) => (line.node === node ? line.fields : [])),
+      replaced: findReplacedSettings(
+        env,
+        node,
+        linesOf("setting").flatMap((line) =>
+          line.node === node ? [[line.fields[0], line.fields[1] ?? ""] as const] : [],
+        ),
+      ),
     })),
     jobs: distinct("job").map(({ fields: [id] }) => ({
       id,
@@ -128,6 +138,15 @@ function formatAgent({ node, name, version, unit, files }: FormerAgent, { versio
   ].join("; ");
 }
 
+/** One line for each change, with the nodes that it applies to. */
+function formatReplaced(agents: readonly FormerAgent[]): string[] {
+  const byNode = agents.map(({ node, replaced }) => ({ node, lines: replaced.map(formatReplacedSetting) }));
+  return [...new Set(byNode.flatMap(({ lines }) => lines))].sort().map((line) => {
+    const nodes = byNode.filter(({ lines }) => lines.includes(line)).map(({ node }) => node);
+    return `${line} (${nodes.join(", ")})`;
+  });
+}
+
 /** The plan as it is shown before the confirmation, without its problems. */
 export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes }: AdoptionPlan): string[] {
   if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
@@ -141,6 +160,7 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
       "The scheduler spreads allocations, oversubscribes memory and does not preempt, for all jobs.",
       `A client counts as lost ${env.nomad.heartbeatGrace} after a missed heartbeat.`,
     ]),
+    ...section("Settings of your files that change (all others are kept):", formatReplaced(agents)),
     ...section(
       "Foreign jobs, which keep running:",
       jobs.map(({ id, nodes }) => (nodes.length > 0 ? `${id} on ${nodes.join(", ")}` : `${id} (nothing runs now)`)),
@@ -158,6 +178,7 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
     ...(notes.length > 0 ? section("Check before you confirm:", notes) : []),
     ...section("Downtime:", [
       "Running allocations: none. Nomad's API and scheduling: about a minute, while all three servers restart at once.",
+      "If they do not form a healthy cluster, each node restores its former agent by itself.",
     ]),
   ];
 }

@@ -1,0 +1,77 @@
+/** The real Nomad starts with an operator's files and the platform's. The node and its former agent are doubles. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { missingProgram } from "../keys/secrets/dev-servers";
+import { describeUnless } from "../systems/terraform/terraform";
+import { FormerAgentDouble } from "./former-agent-double";
+import { Duration } from "../../contracts/units";
+
+const missing = (): string | undefined =>
+  missingProgram("nomad") ??
+  missingProgram("openssl") ??
+  (spawnSync("unshare", ["--net", "--mount", "true"]).status === 0 ? undefined : "namespaces cannot be created");
+
+/** @param copied replaces the copy of the operator's file, as if a setting had no reset */
+async function prepare(config: string, name = "nomad.hcl", copied?: string) {
+  const node = new FormerAgentDouble();
+  try {
+    const nomad = execFileSync("sh", ["-c", "command -v nomad"], { encoding: "utf8" }).trim();
+    const overwrite = copied === undefined ? "" : `echo '${copied}' >'${node.root}/etc/nomad.d/adopted/101-${name}'`;
+    const program = `#!/bin/sh\n[ "$1" != version ] || exec echo 'Nomad v2.0.5'\n${overwrite}\nexec '${nomad}' "$@"\n`;
+    node.write("usr/local/bin/nomad", program, 0o755);
+    node.delete("bin/unshare");
+    node.configure(config, name);
+    const [key, certificate] = ["key", "certificate"].map((file) => join(node.root, file));
+    const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server.global.nomad";
+    execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], { stdio: "ignore" });
+    const withCertificates = (bundle: string): string =>
+      bundle.replace(
+        /^(@@file .*\/tls\/(.*)\n)[^@]*/gm,
+        (_all, head, file) => head + node.read(file.includes("key") ? "key" : "certificate"),
+      );
+    const timings = { answerWait: Duration.seconds(60), poll: Duration.seconds(1) };
+    const { status, stderr } = await node.run("prepare", withCertificates, timings);
+    return { status, stderr, dataWritten: node.has("var/lib/nomad/server/node-id") };
+  } finally {
+    node.remove();
+  }
+}
+
+describeUnless(missing(), "the merged configuration", () => {
+  test.each([
+    [
+      "the older join settings, and blocks that are turned off",
+      `server {
+        enabled = true
+        start_join = ["100.90.0.1"]
+        retry_join = ["100.90.0.2"]
+        retry_max = 3
+        retry_interval = "30s"
+        enabled_schedulers = ["service", "batch", "system"]
+        encrypt = "not a key"
+      }
+      client { enabled = true }
+      tls { http = false, verify_https_client = true, tls_min_version = "tls10", ca_file = "/absent" }
+      vault { enabled = false, ca_path = "/absent", allow_unauthenticated = true }
+      telemetry { datadog_address = "127.0.0.1:8125" }`,
+      "nomad.hcl",
+    ],
+    [
+      "JSON",
+      '{"server":{"enabled":true,"server_join":{"start_join":["100.90.0.1"]},"retry_join":["a"]}}',
+      "nomad.json",
+    ],
+  ])("starts with %s", async (_name, config, file) => {
+    expect(await prepare(config, file)).toEqual({ status: 0, stderr: "", dataWritten: false });
+  });
+
+  test.each([
+    ["raft_multiplier cannot be 11", "server { raft_multiplier = 11 }", undefined],
+    ["server_join and retry_max cannot both be defined", "", "server { retry_max = 3 }"],
+  ])("is refused although it passes validation: %s", async (message, config, copied) => {
+    expect(await prepare(config, "nomad.hcl", copied)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining(message),
+    });
+  });
+});

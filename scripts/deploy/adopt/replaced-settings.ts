@@ -1,0 +1,74 @@
+/** Finds the operator's Nomad settings that have another value after the adoption. */
+import { HIDDEN, RESETS } from "../../../constructs/cluster/adopt/settings";
+import type { ClusterNode } from "../../../constructs/cluster/node";
+import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster/nomad-agent";
+import type { Environment } from "../../../environments/schema";
+
+/** A path and its value, as `list_config` prints them. */
+export type Setting = readonly [path: string, value: string];
+
+export interface ReplacedSetting {
+  readonly path: string;
+  readonly from: string;
+  /** Empty when Nomad's default applies. */
+  readonly to: string;
+  readonly reason?: string;
+}
+
+/** Nomad's merge ignores these values. */
+const UNSET: readonly string[] = ["", '""', "0", "[]", "null"];
+/** A later block of the same name replaces the whole block. */
+const NAMED_BLOCK = /^client\.host_(network|volume)\.[^.]+\./;
+const RESERVED_FIELDS: Readonly<Record<string, string>> = {
+  "client.reserved.cpu": "cpuMhz",
+  "client.reserved.memory": "memory",
+  "client.reserved.disk": "disk",
+};
+
+export function findReplacedSettings(env: Environment, name: string, settings: readonly Setting[]): ReplacedSetting[] {
+  const platform = readPlatformSettings(env, name);
+  return settings.flatMap(([path, from]): ReplacedSetting[] => {
+    // A witness that was a client stays one.
+    if (UNSET.includes(from) || path === "client.enabled") return [];
+    const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
+    const block = NAMED_BLOCK.exec(path)?.[0];
+    const isDropped = block !== undefined && [...platform.keys()].some((own) => own.startsWith(block));
+    const to = platform.get(path) ?? reset?.value ?? (isDropped ? "" : from);
+    const isSame = from === to || (path.startsWith("advertise.") && from.startsWith(`${to}:`));
+    if (isSame && path !== "consul.token") return [];
+    const isLowered = Object.hasOwn(RESERVED_FIELDS, path) && Number(to) < Number(from);
+    const reason = isLowered
+      ? `jobs may then take more; to keep it, raise this node's reserved.${RESERVED_FIELDS[path]}`
+      : reset?.reason;
+    return [{ path, from, to: UNSET.includes(to) ? "" : to, reason }];
+  });
+}
+
+export function formatReplacedSetting({ path, from, to, reason }: ReplacedSetting): string {
+  const change = to === "" ? "is removed" : to === HIDDEN ? "is replaced" : `becomes ${to}`;
+  return `${path} = ${from} ${change}${reason ? `: ${reason}` : ""}`;
+}
+
+function readPlatformSettings(env: Environment, name: string): Map<string, string> {
+  // The agent's configuration does not depend on the SSH settings.
+  const nodes = [
+    ...env.nodes.map((spec) => ({ role: "app", name: spec.name, address: spec.tailnetAddress, spec })),
+    { role: "witness", name: env.witness.name, address: env.witness.tailnetAddress },
+  ] as ClusterNode[];
+  const node = nodes.find((one) => one.name === name)!;
+  return new Map(
+    [nomadAgentConfig(env, node, nodes), nomadAgentSecrets({ consulToken: HIDDEN })].flatMap((file) =>
+      flatten(file, ""),
+    ),
+  );
+}
+
+function flatten(value: unknown, path: string): Setting[] {
+  if (value === undefined) return [];
+  if (Array.isArray(value))
+    return typeof value[0] === "object"
+      ? value.flatMap((item) => flatten(item, path))
+      : [[path, `[${value.join(",")}]`]];
+  if (typeof value !== "object" || value === null) return [[path, String(value)]];
+  return Object.entries(value).flatMap(([key, item]) => flatten(item, path ? `${path}.${key}` : key));
+}
