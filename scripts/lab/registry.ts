@@ -1,4 +1,5 @@
 /** Copies the platform's images to the lab's registry, pins the digests that it reports, and has both nodes pull them. */
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   imageReference,
   IMAGE_ROLES,
@@ -13,6 +14,7 @@ import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
 import { updateLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
+import { pushWithRetries } from "../deploy/images/push";
 import { Engine, EngineError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 
@@ -158,14 +160,11 @@ export class LabRegistry {
     onLine(`pushes ${role}`);
     const tag = `${repository}:${name ?? id.slice("sha256:".length, "sha256:".length + 12)}`;
     await this.engine.text(["tag", source, tag]);
-    const output = await this.engine.text(["push", tag]);
+    // An upgrade of the lab replaces the registry and its forwarder while the first images are pushed.
+    const wait = (ms: number): Promise<void> => sleep(ms).then(() => this.waitForRegistry());
+    const digest = await pushWithRetries(tag, { engine: this.engine, say: onLine, wait });
     // Only the push needed this tag; the image keeps its own name.
     await this.engine.call(["image", "rm", "--no-prune", tag]);
-    const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];
-    if (!digest)
-      throw new Error(
-        `docker push of ${source} printed no digest, so ${role} cannot be pinned. Its output:\n${output.trim()}`,
-      );
     return { digest, source: named };
   }
 

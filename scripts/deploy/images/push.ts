@@ -66,7 +66,7 @@ export async function pushImage(
         `Build from a new commit, or pin the registry's image: gvfx images resolve <role>=${tag}`,
     );
   }
-  const pushed = await pushed4times(reference, { engine, say, wait });
+  const pushed = await pushWithRetries(reference, { engine, say, wait });
   const digest = await client.digest(home.repository, tag);
   if (digest !== pushed)
     throw new Error(
@@ -91,8 +91,8 @@ async function repoDigests(
   );
 }
 
-/** @returns the digest that the engine says it pushed */
-async function pushed4times(
+/** Retries a broken push, but not a denied one. @returns the digest that the engine reports */
+export async function pushWithRetries(
   reference: string,
   { engine, say, wait }: Omit<PushOptions, "registry" | "platform">,
 ): Promise<string> {
