@@ -1,7 +1,7 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
 import { Alerts } from "../../runtime/guardian/alerts.mjs";
-import { buildAlertRequest, sendHeartbeat } from "../../runtime/guardian/destination.mjs";
+import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/destination.mjs";
 import { checkEndpoint } from "../../runtime/guardian/probes.mjs";
 import { double, type Double } from "./doubles";
 
@@ -52,6 +52,10 @@ describe("requests, built and not sent", () => {
     });
   });
 
+  test.each(["canary.discord.com", "ptb.discord.com", "ptb.discordapp.com"])("%s is Discord too", (host) => {
+    expect(build(`https://${host}/api/webhooks/1/x`).body).toBe(build(URLS.discord).body);
+  });
+
   test("Telegram", () => {
     const { url, body } = build(URLS.telegram);
     expect(url.href).toBe("https://api.telegram.org/bot1:x/sendMessage");
@@ -90,6 +94,58 @@ describe("requests, built and not sent", () => {
     "http://100.64.0.1.example.com/hunter2",
     "https://api.telegram.org/bothunter2/sendMessage",
   ])("the URL %j is refused without being quoted", (url) => expect(() => build(url)).toThrow(/^(?!.*hunter2).*Fix:/));
+});
+
+describe("a refusal", () => {
+  const PATH = "/bot123456:s3cr%2Bt-path/sendMessage?chat_id=-42&key=query-secret";
+  async function send(respond: Parameters<typeof double>[0]) {
+    const server = await double(respond);
+    const secrets = { ALERT_URL: server.url + PATH, ALERT_TOKEN: "bearer-secret" };
+    const error = await sendAlert({ destination: { secret: "ALERT_URL" }, format: "telegram" }, secrets, ALERT)
+      .catch(({ message }: Error) => message)
+      .finally(server.close);
+    return { error, chats: server.requests.map(({ body }) => JSON.parse(body).chat_id) };
+  }
+
+  test.each([
+    [{ ok: false, description: "Bad Request: chat not found" }, ": Bad Request: chat not found"],
+    [{ message: "Unknown Webhook", code: 10_015 }, ": Unknown Webhook"],
+    [{ code: 40_301, error: "forbidden" }, ": forbidden"],
+    ["channel_is_archived\n", ": channel_is_archived"],
+    ["<html><title>Blocked</title><p>long page", ": Blocked"],
+    ["\u001b[2Jtwo\r\nlines", ": [2Jtwo lines"],
+    ["", ""],
+  ])("with the body %j reports its reason", async (body, reason) => {
+    expect((await send(() => ({ status: 400, body }))).error).toBe(`the destination answered 400${reason}`);
+  });
+
+  test.each([
+    `Cannot POST ${PATH}`,
+    decodeURIComponent(PATH),
+    "bad token bearer-secret",
+    `${"x".repeat(190)}bearer-secret`,
+  ])("never repeats a secret, and is short: %#", async (body) => {
+    const { error } = await send(() => ({ status: 404, body }));
+    expect(error).toMatch(/^the destination answered 404: .{1,200}$/);
+    expect(error).not.toMatch(/s3cr|secret|bearer|123456/);
+  });
+
+  const moved = {
+    status: 400,
+    body: { description: "upgraded", parameters: { migrate_to_chat_id: -1_001_234_567_890 } },
+  };
+
+  test("that names Telegram's new chat is followed", async () => {
+    const result = await send(({ body }) => (JSON.parse(body).chat_id === "-42" ? moved : { status: 200 }));
+    expect(result).toEqual({ error: undefined, chats: ["-42", "-1001234567890"] });
+  });
+
+  test("is followed only once", async () => {
+    expect(await send(() => moved)).toMatchObject({
+      error: "the destination answered 400: upgraded",
+      chats: { length: 2 },
+    });
+  });
 });
 
 describe("the queue", () => {

@@ -61,7 +61,7 @@ export class Alerts {
       if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT.includes(error.status)) throw error;
       const { source, environment, at, kind, severity } = alert;
       await this.post({ source, environment, at, kind: "rejected", severity, summary: `This destination rejected an alert of kind ${kind} with status ${error.status}. Read it with: gvfx logs guardian` });
-      this.log("error", `the destination rejected this alert: ${alert.summary}`);
+      this.log("error", `the destination rejected this alert (${error.message}): ${alert.summary}`);
       this.backlog.dropped += 1;
     }
     this.rejections = 0;

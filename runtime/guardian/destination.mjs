@@ -1,5 +1,5 @@
 /** Delivers an alert in the format that its destination accepts. Used by the guardian, the backup and the CLI. */
-import { call } from "./http.mjs";
+import { call, parsed } from "./http.mjs";
 
 /** @typedef {"json" | "slack" | "discord" | "telegram" | "ntfy"} Format */
 /** A URL, or the name of the secret that holds it. @typedef {string | { secret: string }} UrlSource */
@@ -22,12 +22,15 @@ const NTFY_PRIORITY = { critical: "5", warning: "4" };
 /** @type {Readonly<Record<string, string>>} */
 const SLACK_ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
 const DISCORD_SUPPRESS_EMBEDS = 4;
+const MAX_REASON_BYTES = 200;
+/** Shorter parts of a URL, such as "api", are ordinary words. */
+const MIN_SECRET_LENGTH = 4;
 
 /** The destination responded, but did not accept the request. */
 export class Rejected extends Error {
-  /** @param {import("./http.mjs").Answer} response */
-  constructor({ status, retryAfter }) {
-    super(`the destination answered ${status}`);
+  /** @param {import("./http.mjs").Answer} response @param {string} [reason] the destination's own, without secrets */
+  constructor({ status, retryAfter }, reason) {
+    super(`the destination answered ${status}${reason ? `: ${reason}` : ""}`);
     this.status = status;
     this.retryAfterMs = Number(retryAfter) * 1_000 || 0;
   }
@@ -35,7 +38,7 @@ export class Rejected extends Error {
 
 /** @param {string | URL} url @returns {Format} */
 function detectFormat(url) {
-  return FORMAT_BY_HOST[new URL(url).hostname] ?? "json";
+  return FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
 }
 
 /** @param {DestinationSettings} settings @returns {boolean} whether nothing but ALERT_TOKEN authenticates an alert */
@@ -127,10 +130,20 @@ export function buildAlertRequest(settings, secrets, alert) {
   }
 }
 
-/** @param {DestinationSettings} settings @param {Secrets} secrets @param {Alert} alert @returns {Promise<void>} @throws {Error} unless it was accepted */
-export async function sendAlert(settings, secrets, alert) {
-  const { url, ...request } = buildAlertRequest(settings, secrets, alert);
-  expectSuccess(await call(url.href, { method: "POST", ...request, timeoutMs: TIMEOUT_MS }));
+/**
+ * @param {DestinationSettings} settings @param {Secrets} secrets @param {Alert} alert
+ * @param {typeof call} [send] the CLI has its own transport
+ * @returns {Promise<void>} @throws {Error} unless it was accepted
+ */
+export async function sendAlert(settings, secrets, alert, send = call) {
+  const { url, body, headers } = buildAlertRequest(settings, secrets, alert);
+  const post = (/** @type {string} */ content) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
+  let response = await post(body);
+  // A Telegram group that has become a supergroup has a new ID, which every refusal names.
+  const movedTo = parsed(response.text)?.parameters?.migrate_to_chat_id;
+  if (movedTo && response.status === 400 && (settings.format ?? detectFormat(url)) === "telegram")
+    response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
+  expectSuccess(response, url, secrets);
 }
 
 /** @param {DestinationSettings} settings @param {Secrets} secrets @returns {Promise<void>} @throws {Error} unless it was accepted */
@@ -139,7 +152,7 @@ export async function sendHeartbeat({ deadManUrl, destination }, secrets) {
   const url = resolveUrl(deadManUrl, secrets);
   // The token goes only to the origin that it belongs to.
   const headers = url.origin === resolveUrl(destination, secrets).origin ? authorize(secrets) : {};
-  expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }));
+  expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
 }
 
 /** @param {Secrets} secrets @returns {Record<string, string>} */
@@ -147,7 +160,28 @@ function authorize({ ALERT_TOKEN }) {
   return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
 }
 
-/** @param {import("./http.mjs").Answer} response @returns {void} */
-function expectSuccess(response) {
-  if (response.status < 200 || response.status > 299) throw new Rejected(response);
+/** @param {import("./http.mjs").Answer} response @param {URL} url @param {Secrets} secrets @returns {void} */
+function expectSuccess(response, url, secrets) {
+  if (response.status >= 200 && response.status <= 299) return;
+  const reason = redact(findReason(response.text), url, secrets).replace(/[\s\p{Cc}]+/gu, " ").trim();
+  throw new Rejected(response, fitText(reason, MAX_REASON_BYTES));
+}
+
+/** Telegram, Discord and ntfy explain in a JSON field, Slack in plain text, and a proxy in a page's title. @param {string} body @returns {string} */
+function findReason(body) {
+  const json = parsed(body);
+  if (typeof json === "object")
+    return [json?.description, json?.message, json?.error, json?.error?.message, json?.detail].find((text) => typeof text === "string") ?? "";
+  return body.trimStart().startsWith("<") ? (/<title>([^<]*)</i.exec(body)?.[1] ?? "") : body;
+}
+
+/** A server may repeat the request, and any part of a webhook's URL may be its secret. @param {string} text @param {URL} url @param {Secrets} secrets @returns {string} */
+function redact(text, url, secrets) {
+  const parts = [...url.pathname.replace(/^\/bot/, "/").split(/[/:]/), ...url.search.split(/[?&][^=&]*=|[?&]/), url.username, url.password];
+  const decoded = parts.map((part) => new URLSearchParams(`part=${part}`).get("part") ?? "");
+  const login = url.password ? Buffer.from(`${decoded.at(-2)}:${decoded.at(-1)}`).toString("base64") : "";
+  return [...parts, ...decoded, login, ...ALERT_SECRETS.map((name) => secrets[name]?.trim() ?? "")]
+    .flatMap((secret) => (secret.length >= MIN_SECRET_LENGTH ? [secret, encodeURIComponent(secret)] : []))
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, secret) => rest.replaceAll(secret, "[redacted]"), text);
 }

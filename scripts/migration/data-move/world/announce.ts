@@ -1,5 +1,5 @@
 /** Tells the receivers of the guardian's alerts that a freeze begins, in the same form. */
-import { buildAlertRequest, needsToken, type DestinationSettings } from "../../../../runtime/guardian/destination.mjs";
+import { needsToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/destination.mjs";
 import { request } from "../../../systems/http";
 import type { World } from "../world";
 
@@ -26,21 +26,23 @@ export function announcer({
         ALERT_URL: typeof alerts.destination === "string" ? undefined : await readSecret("ALERT_URL"),
       };
       if (needsToken(alerts) && !secrets.ALERT_TOKEN) return "ALERT_TOKEN is not set";
-      const { url, headers, body } = buildAlertRequest(alerts, secrets, {
+      const alert = {
         source: "gvfx-data-move",
         environment,
         at: now().toISOString(),
         kind: "data-move",
         severity: "info",
         summary: message,
-      });
-      const { status } = await request(reach(url.href), {
-        method: "POST",
-        signal,
-        headers: { "content-type": "application/json", ...headers },
-        body,
-      });
-      return status >= 200 && status <= 299 ? undefined : `the alert destination answered ${status}`;
+      };
+      await sendAlert(alerts, secrets, alert, (url, { headers, body }) =>
+        request(reach(url), {
+          method: "POST",
+          signal,
+          headers: { "content-type": "application/json", ...headers },
+          body,
+        }),
+      );
+      return undefined;
     } catch (error) {
       return (error as Error).message;
     }
