@@ -1,5 +1,6 @@
 /** Backups of the data plane: how often, how long they are kept, where else they go, and what makes them late. */
 import * as z from "zod";
+import { parseS3Repository } from "../../contracts/s3-repository";
 import { authoritySchema } from "./authority";
 import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
@@ -50,11 +51,13 @@ export const backupSchema = z.strictObject({
     .strictObject({
       /** restic repository: `s3:[http(s)://]host[:port]/bucket[/path]`. HTTPS by default. */
       repository: withExample(
-        z.string().regex(
-          // restic reads whatever begins with "s3:http" as a URL.
-          /^s3:(https?:\/\/|\/\/|(?!http))[^/\s@]+\/[a-z0-9.-]{3,63}(\/[A-Za-z0-9._-]+)*\/?$/,
-          "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials",
-        ),
+        z.string().superRefine((text, context) => {
+          try {
+            parseS3Repository(text);
+          } catch (error) {
+            context.addIssue({ code: "custom", message: (error as Error).message });
+          }
+        }),
         "s3:https://s3.example.com/gvfx-backups/production",
       ),
       /** Region of the bucket. */

@@ -11,6 +11,7 @@ import { verdictOf } from "../acceptance/result";
 import type { Check, CheckScope } from "./check";
 import { fail } from "../../command/outcome";
 import { adoptionChecks } from "./checks/adoption";
+import { planBucketCheck } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
 import { hereChecks } from "./checks/here";
 import { imageChecks } from "./checks/images";
@@ -94,7 +95,8 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
         const credentials = connection.credentials();
         const left = toFillIn(env);
         const nowhere = leadsNowhere(left);
-        const checks = nowhere ? unfilled(env, left) : allChecks(env, { forDeploy: true });
+        const bucket = nowhere ? undefined : await planBucketCheck(connection);
+        const checks = bucket ? [...allChecks(env, { forDeploy: true }), ...bucket.checks] : unfilled(env, left);
         const run = bounded(limit, signal);
         try {
           const progress = terminal && !json ? await terminalProgress(checks) : NO_PROGRESS;
@@ -111,7 +113,9 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
           );
           await progress.done();
           const results = seen.map((result) => redacted(result, listSecretValues(credentials)));
-          write((json ? jsonReport : textReport)(env.name, results, nowhere ? [] : notChecked(env)));
+          write(
+            (json ? jsonReport : textReport)(env.name, results, bucket ? [...notChecked(env), ...bucket.skipped] : []),
+          );
           return signal.aborted ? EXIT.interrupted : EXIT_CODES[verdictOf(results)];
         } finally {
           run.release();
@@ -128,6 +132,7 @@ Reads these environment variables. Checks that need a missing one are inconclusi
   TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET
   VULTR_API_KEY, where Vultr creates the witness
 Nodes are reached by ssh with your own keys and agent. On each node, a file of 400 KiB
-is written and removed to time the disk; nothing else is changed.
+is written and removed to time the disk, and so is one small object in the off-site
+bucket once its key is stored; nothing else is changed.
 
 Exit status: 0 all passed (warnings included), 1 any failed, 3 inconclusive.`;

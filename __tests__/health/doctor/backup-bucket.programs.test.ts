@@ -1,0 +1,90 @@
+/** The off-site bucket's check against the real MinIO, and its address against the real restic. The node is a local shell. */
+import { parseS3Repository } from "../../../contracts/s3-repository";
+import { checkBucket, planBucketCheck, type S3Key } from "../../../scripts/health/doctor/checks/backup-bucket";
+import type { Connection } from "../../../scripts/systems/connection";
+import { run } from "../../../scripts/systems/run";
+import { existing } from "../../cluster/cluster";
+import { isInstalled, MINIO_KEYS, MinioServer } from "../../data/backup/minio-server";
+import { double } from "../../guardian/doubles";
+import { missingProgram } from "../../keys/secrets/dev-servers";
+import { describeUnless } from "../../systems/terraform/terraform";
+
+const WRITER = { accessKeyId: MINIO_KEYS.AWS_ACCESS_KEY_ID, secretAccessKey: MINIO_KEYS.AWS_SECRET_ACCESS_KEY };
+const READER = { accessKeyId: MINIO_KEYS.BACKUP_STORE_KEY_ID, secretAccessKey: MINIO_KEYS.BACKUP_STORE_SECRET };
+const ROOT = { accessKeyId: MINIO_KEYS.MINIO_ROOT_USER, secretAccessKey: MINIO_KEYS.MINIO_ROOT_PASSWORD };
+
+const check = (repository: string, key: S3Key) =>
+  checkBucket({ repository, region: "us-east-1" }, key, async (script) => {
+    expect(script).not.toContain(key.secretAccessKey);
+    return (await run("sh", ["-s"], { input: script, env: { no_proxy: "*" } })).output.split("\n");
+  });
+
+describeUnless(
+  isInstalled("minio") && isInstalled("mc") ? undefined : "minio or mc is not on PATH",
+  "with MinIO",
+  () => {
+    const minio = new MinioServer(100);
+    beforeAll(() => minio.create());
+    afterAll(() => minio.remove());
+
+    test("a writable bucket passes, and keeps no object", async () => {
+      expect(await check(`s3:${minio.url}/convex-files/production`, WRITER)).toMatchObject({ verdict: "pass" });
+      expect((await minio.write("GET", "convex-files?list-type=2")).text).not.toContain("<Key>");
+    });
+
+    test.each([
+      ["absent", ROOT, "has no bucket absent"],
+      ["convex-files", READER, "cannot write to convex-files: 403 AccessDenied"],
+      [
+        "convex-files",
+        { ...WRITER, secretAccessKey: "wrong-key" },
+        "cannot list convex-files: 403 SignatureDoesNotMatch",
+      ],
+    ])("%s fails: %#", async (bucket, key, detail) => {
+      expect(await check(`s3:${minio.url}/${bucket}`, key)).toMatchObject({
+        verdict: "fail",
+        detail: expect.stringContaining(detail),
+      });
+    });
+  },
+);
+
+test("an endpoint that does not respond fails", async () => {
+  expect(await check("s3:http://127.0.0.1:1/backups", WRITER)).toMatchObject({
+    verdict: "fail",
+    detail: expect.stringContaining("cannot reach"),
+  });
+});
+
+test.each([
+  [{}, 0],
+  [{ BACKUP_S3_KEY_ID: "id", BACKUP_S3_SECRET_KEY: "key" }, 1],
+])("with the stored fields %j, doctor has %i bucket checks, and otherwise says why not", async (fields, count) => {
+  const env = existing(
+    (input) => void (input.dataPlane.backup.s3 = { repository: "s3:http://127.0.0.1:1/b-1", region: "x" }),
+  );
+  const connectionDouble = { env, secrets: () => ({ read: async () => ({ fields }) }) } as unknown as Connection;
+  const { checks, skipped } = await planBucketCheck(connectionDouble);
+  expect([checks.length, skipped.length]).toEqual([count, 1 - count]);
+});
+
+describeUnless(missingProgram("restic"), "restic requests the same bucket and folder", () => {
+  test.each(["Gold-Backups/a/b/", "gold_backups", "a.b/c"])("%s", async (path) => {
+    const server = await double(() => ({ status: 403 }));
+    const stop = new AbortController();
+    const poll = setInterval(() => server.requests.length > 0 && stop.abort(), 50);
+    const repository = `s3:${server.url}/${path}`;
+    const env = {
+      AWS_ACCESS_KEY_ID: "id",
+      AWS_SECRET_ACCESS_KEY: "key",
+      AWS_DEFAULT_REGION: "x",
+      RESTIC_PASSWORD: "x",
+    };
+    const args = ["--no-cache", "--no-lock", "--repo", repository, "cat", "config"];
+    await run("restic", args, { env, signal: stop.signal, accept: [1, 130] }).finally(() => clearInterval(poll));
+    await server.close();
+    const { bucket, prefix } = parseS3Repository(repository);
+    const [{ path: requested, query }] = server.requests;
+    expect(`${requested}${query.get("prefix") ?? ""}`.startsWith(`/${bucket}/${prefix}`)).toBe(true);
+  });
+});

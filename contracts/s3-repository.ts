@@ -1,0 +1,47 @@
+/** restic's address of an S3 repository, read as restic reads it: the host comes first, and the bucket is always in the path. */
+
+export interface S3Repository {
+  /** Scheme, host and port. */
+  readonly endpoint: string;
+  readonly bucket: string;
+  /** Without a leading or trailing slash; may be empty. */
+  readonly prefix: string;
+}
+
+const FORMAT = "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials";
+/** restic reads whatever begins with "s3:http" as a URL. */
+const ADDRESS = /^s3:(https?:\/\/|\/\/|(?!http))([^/\s@?#]+)((?:\/[\w.-]+)*)\/?$/;
+/** The rule of restic's S3 client. Backblaze allows capitals, and Google underscores. */
+const BUCKET = /^(?!.*(\.\.|\.-|-\.))(?!\d+(\.\d+){3}$)[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$/;
+/** Providers' endpoints. In a virtual-hosted address, the bucket precedes one. */
+const ENDPOINTS: readonly RegExp[] = [
+  /s3([.-](?!.*vpce)[\w.-]+)?\.(amazonaws\.com(\.cn)?|backblazeb2\.com|wasabisys\.com|scw\.cloud|cloud\.ovh\.net)/,
+  /storage\.googleapis\.com/,
+  /[0-9a-f]{32}(\.[a-z]+)?\.r2\.cloudflarestorage\.com/,
+  /[\w-]+\.(digitaloceanspaces|vultrobjects|linodeobjects|your-objectstorage)\.com/,
+];
+
+/** @throws Error whose message continues the field's name */
+export function parseS3Repository(text: string): S3Repository {
+  const [, scheme, host, path] = ADDRESS.exec(text) ?? [];
+  const endpoint = `${scheme === "http://" ? "http" : "https"}://${host}`;
+  if (host === undefined || !URL.canParse(endpoint)) throw new Error(FORMAT);
+  if (!scheme.startsWith("http") && !/[.:]/.test(host))
+    throw new Error(
+      `has no host: restic would connect to a host named "${host}". Put your provider's endpoint first, as in s3:s3.amazonaws.com/${host}${path}`,
+    );
+  for (const { source } of ENDPOINTS) {
+    const [, named, provider] = new RegExp(`^(.+?)\\.(${source}(:\\d+)?)$`, "i").exec(host) ?? [];
+    if (named)
+      throw new Error(
+        `has its bucket in the host name, but restic reads it from the path. Write s3:${scheme}${provider}/${named}${path}`,
+      );
+  }
+  const [, bucket, ...folders] = path.split("/");
+  if (bucket === undefined) throw new Error(FORMAT);
+  if (!BUCKET.test(bucket))
+    throw new Error(
+      `names the bucket "${bucket}", which restic refuses: use 3 to 63 letters, digits, dots, dashes and underscores, with a letter or digit at each end`,
+    );
+  return { endpoint, bucket, prefix: folders.join("/") };
+}

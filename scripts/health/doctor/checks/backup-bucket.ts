@@ -1,0 +1,127 @@
+/** Whether the off-site bucket exists and is writable. The requests come from the backup node, with presigned URLs instead of the key. */
+import { createHash, randomUUID } from "node:crypto";
+import { AwsV4Signer } from "aws4fetch";
+import { parseS3Repository } from "../../../../contracts/s3-repository";
+import { quoted } from "../../../../contracts/shell";
+import type { Environment } from "../../../../environments/schema";
+import { errorMessage } from "../../../command/format";
+import { gvfxFor } from "../../../command/invocation";
+import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { Connection } from "../../../systems/connection";
+import { findStoredSecret } from "../../../systems/secrets";
+import { runScript, SshFailure } from "../../../systems/ssh";
+import type { Check, NotChecked } from "../check";
+import { probedNodes } from "../probe/plan";
+
+type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
+
+export interface S3Key {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
+const TITLE = "off-site bucket";
+const KEY_FIELDS = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] as const;
+const URL_LIFETIME_S = 120;
+const BODY = "gvfx doctor";
+/** restic needs all three. */
+const ACTIONS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
+
+/** The check once the key can be read; until then, the reason why it is left out. */
+export async function planBucketCheck(connection: Connection): Promise<{ checks: Check[]; skipped: NotChecked[] }> {
+  const { env } = connection;
+  const { s3 } = env.dataPlane.backup;
+  if (!s3) return { checks: [], skipped: [] };
+  const skip = (why: string): { checks: Check[]; skipped: NotChecked[] } => {
+    const how = `store ${KEY_FIELDS.join(" and ")}, then with a token that reads them: ${gvfxFor(env.name)} doctor`;
+    return { checks: [], skipped: [{ title: `the ${TITLE}`, why, how }] };
+  };
+  let stored: (string | undefined)[];
+  try {
+    stored = await Promise.all(KEY_FIELDS.map((field) => findStoredSecret(connection, field)));
+  } catch (error) {
+    return skip(`its key could not be read: ${errorMessage(error)}`);
+  }
+  const [accessKeyId, secretAccessKey] = stored;
+  if (!accessKeyId || !secretAccessKey)
+    return skip("its key is not stored yet, or no token for the secret store is set");
+
+  const node = probedNodes(env).find(({ name }) => name !== env.dataPlane.node)!;
+  const run: Check["run"] = ({ sshTarget, programOptions }) =>
+    checkBucket(s3, { accessKeyId, secretAccessKey }, (script) =>
+      runScript(sshTarget(node), script, programOptions),
+    ).catch((error: unknown) => {
+      if (!(error instanceof SshFailure)) throw error;
+      return inconclusive(`not checked: ${error.message}`, `Restore SSH access to ${node.name} first`);
+    });
+  const needs = [`ssh ${node.user}@${node.host}:${node.port}`];
+  return { checks: [{ id: "backup.bucket", target: "Backup", title: TITLE, needs, run }], skipped: [] };
+}
+
+/** Lists the repository's folder, writes a small object there and deletes it. @param onNode runs a shell script */
+export async function checkBucket(
+  { repository, region }: S3Settings,
+  key: S3Key,
+  onNode: (script: string) => Promise<readonly string[]>,
+): Promise<Outcome> {
+  const { endpoint, bucket, prefix } = parseS3Repository(repository);
+  // restic's client does this too: the global endpoint only redirects for a bucket in another region.
+  const base = `${endpoint.replace("//s3.amazonaws.com", `//s3.${region}.amazonaws.com`)}/${bucket}`;
+  const folder = prefix && `${prefix}/`;
+  const object = `${base}/${folder}gvfx-doctor-${randomUUID()}`;
+  const urls = {
+    GET: `${base}?list-type=2&max-keys=1&prefix=${encodeURIComponent(folder)}`,
+    PUT: object,
+    DELETE: object,
+  };
+  const requests = await Promise.all(
+    Object.entries(urls).map(async ([method, address]) => {
+      const url = new URL(address);
+      url.searchParams.set("X-Amz-Expires", `${URL_LIFETIME_S}`);
+      const signed = await new AwsV4Signer({
+        ...key,
+        url: url.href,
+        method,
+        region,
+        service: "s3",
+        signQuery: true,
+      }).sign();
+      // A bucket with Object Lock requires the checksum.
+      const md5 = createHash("md5").update(BODY).digest("base64");
+      const upload = method === "PUT" ? ` --data-binary ${quoted(BODY)} --header 'Content-MD5: ${md5}'` : "";
+      return `send ${method} ${quoted(signed.url.href)}${upload}`;
+    }),
+  );
+  const lines = await onNode(`${SEND}\n${requests.join(" && ")} || true\n`);
+  const responses = lines.map((line) => line.split("\t"));
+  if (responses.filter(([, status]) => /^2\d\d$/.test(status)).length === requests.length)
+    return pass(`${bucket} at ${endpoint} exists and is writable`);
+
+  const [method = "GET", status = "000", code = ""] = responses.findLast(([one]) => one in ACTIONS) ?? [];
+  if (status === "000")
+    return fail(
+      `the backup node cannot reach ${endpoint}: ${code}`,
+      "Correct the host in dataPlane.backup.s3.repository, or the node's egress",
+    );
+  if (status === "404")
+    return fail(
+      `${endpoint} has no bucket ${bucket}`,
+      "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
+    );
+  const detail = `the stored key cannot ${ACTIONS[method as keyof typeof ACTIONS]} ${bucket}: ${`${status} ${code}`.trim()}`;
+  if (Number(status) >= 500) return inconclusive(detail, "The provider failed: run gvfx doctor again");
+  return fail(
+    detail,
+    `Check dataPlane.backup.s3.region, and that ${KEY_FIELDS.join(" and ")} may list, write and delete there`,
+  );
+}
+
+/** Prints the method, the status, and S3's error code or curl's error. The URL reaches curl on standard input, where no other user sees it. */
+const SEND = String.raw`send() { # METHOD URL [CURL OPTION...]
+  method=$1 url=$2
+  shift 2
+  response=$(printf 'url = "%s"\n' "$url" | curl -q --silent --show-error --globoff --max-time 15 --request "$method" --write-out '\n%{http_code}\n' --config - "$@" 2>&1)
+  status=$(printf '%s\n' "$response" | grep -x '[0-9][0-9][0-9]' | tail -n 1)
+  printf '%s\t%s\t%s\n' "$method" "$status" "$(printf '%s\n' "$response" | sed -n 's/.*<Code>\([A-Za-z]*\)<.*/\1/p; s/^curl: //p' | head -n 1)"
+  case $status in 2??) ;; *) return 1 ;; esac
+}`;
