@@ -16,6 +16,7 @@ import { GivenValues, type GivenDependencies } from "../keys/secrets/given";
 import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
+import { approveNodeLogins } from "../systems/machines";
 import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
@@ -131,6 +132,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
 
 async function reviewFoundation(connection: Connection, signal: AbortSignal): Promise<string | undefined> {
   await refuseVaultConflicts(connection);
+  await approveNodeLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
     // The CA file follows a complete foundation. After that, a pipeline without SSH access must still deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))

@@ -1,6 +1,8 @@
 /** SSH targets for an environment's machines. */
 import type { Environment } from "../../environments/schema";
-import type { SshTarget } from "./ssh";
+import { withoutCredentials } from "./credentials";
+import type { Variables } from "../command/io";
+import { approveSshChecks, type SshTarget } from "./ssh";
 
 /** Name of the legacy host among machines. */
 export const LEGACY = "legacy";
@@ -20,4 +22,19 @@ export function findMachine({ name: of, nodes, legacy }: Environment, name: stri
       `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
     );
   return { name, user, host, port, hostKey, ...(identityFile === undefined ? {} : { identityFile }) };
+}
+
+/** Call before an apply of foundation, which logs in to the nodes. A witness that is yet to be created is left out. */
+export function approveNodeLogins(
+  { nodes, witness, backend }: Environment,
+  variables: Variables,
+  signal?: AbortSignal,
+): Promise<void> {
+  // HCP Terraform's agent logs in from its own machine.
+  if (backend.kind === "hcp") return Promise.resolve();
+  const targets = [...nodes, witness].flatMap(({ name, tailnetAddress, ssh }): SshTarget[] => {
+    const { user, host = tailnetAddress, port, hostKey } = ssh;
+    return host && hostKey ? [{ name, user, host, port, hostKey }] : [];
+  });
+  return approveSshChecks(targets, { variables: withoutCredentials(variables), signal });
 }

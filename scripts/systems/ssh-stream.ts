@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { asRoot, sshArguments, SshFailure, sshFailure, type ScriptRun, type SshTarget } from "./ssh";
+import { SshCheck, type CheckPrompt } from "./ssh-check";
 
 /** Characters of stderr that are kept. */
 const MAX_ERROR_LENGTH = 4_000;
@@ -22,7 +23,7 @@ export interface StreamEnds {
   readonly command: string;
 }
 
-export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal"> {
+export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal" | "checkPrompt"> {
   /** Bytes that went through since the last call. */
   readonly onBytes?: (count: number) => void;
   /** Program that stands for ssh. @default the system's ssh */
@@ -35,7 +36,7 @@ export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal"> {
  */
 export async function streamBetween(
   { from, script, to, command }: StreamEnds,
-  { variables, signal, onBytes, program = "ssh" }: StreamOptions = {},
+  { variables, signal, onBytes, checkPrompt, program = "ssh" }: StreamOptions = {},
 ): Promise<number> {
   if (signal?.aborted) throw new SshFailure("interrupted", `${from.name} was not contacted: interrupted`);
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
@@ -60,7 +61,7 @@ export async function streamBetween(
         done(null, chunk);
       },
     });
-    const [sent, received] = [waitForExit(from, sender), waitForExit(to, receiver)];
+    const [sent, received] = [waitForExit(from, sender, checkPrompt), waitForExit(to, receiver, checkPrompt)];
     sender.stdin.on("error", () => undefined).end(script);
     const piped = pipeline(sender.stdout, count, receiver.stdin, { signal }).then(
       () => undefined,
@@ -93,12 +94,21 @@ export async function streamBetween(
 }
 
 /** Undefined on success; "interrupted" when this process killed the program. */
-async function waitForExit(target: SshTarget, child: ChildProcess): Promise<SshFailure | undefined> {
+async function waitForExit(
+  target: SshTarget,
+  child: ChildProcess,
+  prompt: CheckPrompt | undefined,
+): Promise<SshFailure | undefined> {
   let stderr = "";
-  child.stderr!.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString("utf8")).slice(-MAX_ERROR_LENGTH)));
+  const check = new SshCheck(target.name, () => child.kill("SIGTERM"), prompt);
+  child.stderr!.setEncoding("utf8").on("data", (chunk: string) => {
+    check.read(chunk);
+    stderr = (stderr + chunk).slice(-MAX_ERROR_LENGTH);
+  });
   try {
     const [status, killed] = (await once(child, "close")) as [number | null, string | null];
     if (status === 0) return undefined;
+    if (check.failure && (killed || status === 255)) return new SshFailure("approval", check.failure);
     return killed === "SIGTERM"
       ? new SshFailure("interrupted", `${target.name} was stopped`)
       : sshFailure(target, status, stderr);

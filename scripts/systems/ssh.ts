@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
+import { SshCheck, type CheckPrompt } from "./ssh-check";
 
 /** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -28,8 +29,8 @@ export interface SshTarget {
   readonly identityFile?: string;
 }
 
-/** Why nothing ran: another host key, no login, nobody there, no ssh program here, interrupted, or something else. */
-export type SshFailureReason = "host-key" | "denied" | "unreachable" | "no-ssh" | "interrupted" | "other";
+/** Why nothing ran: another host key, no login, a Tailscale SSH check that was not approved, nobody there, no ssh program here, interrupted, or something else. */
+export type SshFailureReason = "host-key" | "denied" | "approval" | "unreachable" | "no-ssh" | "interrupted" | "other";
 
 export class SshFailure extends Error {
   constructor(
@@ -49,6 +50,8 @@ export interface ScriptRun {
   readonly onLine?: (line: string, reply: (line: string) => void) => void;
   /** Gets what the login shell's startup files printed, if anything. It is never part of the script's output. */
   readonly onStartupOutput?: (text: string) => void;
+  /** @default this process's terminal */
+  readonly checkPrompt?: CheckPrompt;
 }
 
 /** Any login shell can read this. It becomes root where sudo asks no password: other users may not read much of a node. */
@@ -88,7 +91,8 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
     PermitLocalCommand: "no",
     ServerAliveInterval: "5",
     ServerAliveCountMax: "2",
-    LogLevel: "ERROR",
+    // A lower level hides banners, and with them the URL of a Tailscale SSH check.
+    LogLevel: "INFO",
     ...(target.identityFile === undefined ? {} : { IdentityFile: target.identityFile, IdentitiesOnly: "yes" }),
   };
   return [
@@ -123,7 +127,7 @@ function run(
   target: SshTarget,
   args: readonly string[],
   script: string,
-  { signal, onLine, onStartupOutput, variables }: ScriptRun,
+  { signal, onLine, onStartupOutput, variables, checkPrompt }: ScriptRun,
 ): Promise<string[]> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(new SshFailure("interrupted", `${target.name} was not contacted: interrupted`));
@@ -138,13 +142,20 @@ function run(
       ssh.kill("SIGTERM");
       // A jump host's program may outlive ssh and hold its pipes; the caller must not wait for that.
       for (const pipe of ssh.stdio) pipe?.destroy();
-      reject(new SshFailure("interrupted", `${target.name} did not answer in time`));
+      reject(unapproved() ?? new SshFailure("interrupted", `${target.name} did not answer in time`));
     };
+    const check = new SshCheck(target.name, stop, checkPrompt);
+    const unapproved = (): SshFailure | undefined =>
+      !begun && check.failure ? new SshFailure("approval", check.failure) : undefined;
     signal?.addEventListener("abort", stop, { once: true });
 
     // A connection that ends takes the pipe with it; the exit status says what happened.
     ssh.stdin.on("error", () => undefined);
-    ssh.stderr.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString("utf8")).slice(0, MAX_ERROR_LENGTH)));
+    ssh.stderr.setEncoding("utf8").on("data", (chunk: string) => {
+      if (!begun) check.read(chunk);
+      // A login banner precedes the mark, and explains no failure of the script.
+      stderr = (stderr + chunk).split(`${OUTPUT_BEGINS}\n`).at(-1)!.slice(-MAX_ERROR_LENGTH);
+    });
     createInterface({ input: ssh.stdout }).on("line", (line) => {
       if (!begun && line === OUTPUT_BEGINS) {
         begun = true;
@@ -166,14 +177,25 @@ function run(
     });
     ssh.once("close", (status) => {
       signal?.removeEventListener("abort", stop);
-      if (status !== 0) reject(sshFailure(target, status, stderr));
+      if (status !== 0) reject(unapproved() ?? sshFailure(target, status, stderr));
       else if (begun) resolve(lines);
       else reject(new SshFailure("other", `the login shell on ${target.name} exited without running the command`));
     });
-    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}\n${script}`);
+    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}; echo ${OUTPUT_BEGINS} >&2\n${script}`);
     // Left open for answers; a script that needs none must not wait for it to end.
     if (!onLine) ssh.stdin.end();
   });
+}
+
+/**
+ * Has the operator approve pending Tailscale SSH checks before Terraform logs in, whose SSH client cannot show their URL.
+ * @throws SshFailure only for a check that was not approved; Terraform reports any other problem
+ */
+export async function approveSshChecks(targets: readonly SshTarget[], options: ScriptRun = {}): Promise<void> {
+  const results = await Promise.allSettled(targets.map((target) => runScript(target, "", options)));
+  for (const result of results)
+    if (result.status === "rejected" && result.reason instanceof SshFailure && result.reason.reason === "approval")
+      throw result.reason;
 }
 
 /**

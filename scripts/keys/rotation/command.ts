@@ -19,6 +19,7 @@ import { planManagementToken, type ManagementWorld } from "./management-token";
 import { managementWorld } from "./management-world";
 import { nameOf, planSharedKeys, type RotationFile } from "./shared-keys";
 import { HOLDER_NAMES, planCertificates, planTokens, type HolderName } from "./tokens";
+import { approveNodeLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const SHARED = Object.fromEntries(SHARED_KEYS.map((key) => [nameOf(key), key])) as Readonly<Record<string, SharedKey>>;
@@ -86,6 +87,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             `deploys to "${env.name}" and restarts its Nomad agents one at a time`,
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
+        if (!writeOnly && !io.deployer) await approveNodeLogins(env, task.variables);
         const deployer = deployerFor(env);
         const keys = [...new Set(shared)];
         const holders = [...new Set(what)].filter(isHolder);

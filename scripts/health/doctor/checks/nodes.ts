@@ -196,6 +196,8 @@ export function sshTrouble(node: ProbedNode, { reason, message }: SshFailure): O
         `does not respond: ${message}`,
         `Join this machine to the tailnet (tailscale status); check that the node is up and runs an SSH server; then try: ${login} true`,
       );
+    case "approval":
+      return inconclusive(message, "Approve the login, and run gvfx doctor again");
     case "no-ssh":
       return inconclusive(message, "apt-get install -y openssh-client");
     case "interrupted":

@@ -1,0 +1,63 @@
+/** Tailscale SSH in check mode. The ssh program is a double that, like OpenSSH, prints a banner only from LogLevel INFO on. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { port } from "../../contracts/units";
+import { approveSshChecks, runScript } from "../../scripts/systems/ssh";
+import { streamBetween } from "../../scripts/systems/ssh-stream";
+
+const CHECK_URL = "https://login.tailscale.test/a/1f2e";
+const SSH = `#!/bin/sh
+case $* in *LogLevel=INFO*) printf '# Tailscale SSH requires an additional check.\\n# To authenticate, visit: ${CHECK_URL}\\n' >&2 ;; esac
+until [ -e "$0.approved" ]; do sleep 0.05 >/dev/null 2>&1; done
+exec sh -s
+`;
+const target = { name: "server-1", user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" };
+const unapproved = { reason: "approval", message: expect.stringContaining(CHECK_URL) };
+let folder: string;
+let variables: Record<string, string>;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "gvfx-ssh-double-"));
+  writeFileSync(join(folder, "ssh"), SSH, { mode: 0o755 });
+  variables = { PATH: `${folder}:${process.env.PATH}` };
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const approve = () => writeFileSync(join(folder, "ssh.approved"), "");
+
+test("at a terminal the URL is shown, and the script runs once it is approved", async () => {
+  const checkPrompt = { interactive: true, show: jest.fn(approve) };
+  expect(await runScript(target, "echo ran\n", { variables, checkPrompt })).toEqual(["ran"]);
+  expect(checkPrompt.show.mock.calls).toEqual([[expect.stringContaining(CHECK_URL)]]);
+});
+
+test("the banner is not reported as the cause of a script's failure", async () => {
+  const failed = runScript(target, "exit 3\n", { variables, checkPrompt: { interactive: true, show: approve } });
+  await expect(failed).rejects.toMatchObject({ reason: "other", message: "ssh to server-1 exited with status 3" });
+});
+
+test("without a terminal, a script and a deploy fail at once with the URL", async () => {
+  const options = { variables, checkPrompt: { interactive: false, show: approve } };
+  await expect(runScript(target, "", options)).rejects.toMatchObject(unapproved);
+  await expect(approveSshChecks([target], options)).rejects.toMatchObject(unapproved);
+});
+
+test("a stream fails with the URL too", async () => {
+  const ends = { from: target, script: "", to: target, command: "cat" };
+  const checkPrompt = { interactive: false, show: approve };
+  await expect(streamBetween(ends, { variables, checkPrompt })).rejects.toMatchObject(unapproved);
+});
+
+test("a timeout while waiting for the approval names the URL", async () => {
+  const timeout = new AbortController();
+  const checkPrompt = { interactive: true, show: () => timeout.abort() };
+  await expect(runScript(target, "", { variables, checkPrompt, signal: timeout.signal })).rejects.toMatchObject(
+    unapproved,
+  );
+});
+
+test("any other failure of the login is left to Terraform", async () => {
+  writeFileSync(join(folder, "ssh"), "#!/bin/sh\nexit 255\n");
+  await expect(approveSshChecks([target], { variables })).resolves.toBeUndefined();
+});

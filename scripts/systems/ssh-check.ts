@@ -1,0 +1,45 @@
+/** Tailscale SSH in check mode holds a login until the operator has opened a URL, which it sends as a banner. */
+import { writeStderr } from "../command/output";
+
+/** Whether the operator is there to open the URL, and where it is shown. */
+export interface CheckPrompt {
+  readonly interactive: boolean;
+  readonly show: (text: string) => void;
+}
+
+const CHECK_URL = /To authenticate, visit: (https?:\/\/[\x21-\x7e]+)\s/;
+
+/** Follows the standard error of one ssh process. */
+export class SshCheck {
+  private text: string = "";
+  private url: string | undefined;
+
+  /** @param abandon ends the process, when no operator can open the URL */
+  constructor(
+    private readonly machine: string,
+    private readonly abandon: () => void,
+    private readonly prompt: CheckPrompt = {
+      interactive: Boolean(process.stdin.isTTY || process.stderr.isTTY),
+      show: writeStderr,
+    },
+  ) {}
+
+  read(chunk: string): void {
+    if (this.url !== undefined) return;
+    this.text = this.text.slice(-1_000) + chunk;
+    this.url = CHECK_URL.exec(this.text)?.[1];
+    if (this.url === undefined) return;
+    if (this.prompt.interactive)
+      this.prompt.show(`Tailscale SSH to ${this.machine} waits for your approval: open ${this.url}`);
+    else this.abandon();
+  }
+
+  /** Why the login did not happen; undefined when no check was requested. */
+  get failure(): string | undefined {
+    return (
+      this.url &&
+      `Tailscale SSH to ${this.machine} needs your approval at ${this.url}. ` +
+        `Run the command at a terminal and open the URL that it shows, or set the tailnet's SSH rule to "accept"`
+    );
+  }
+}
