@@ -2,6 +2,13 @@
 import type { RegistryCredentials } from "./registry";
 import type { TailscaleCredentials } from "./tailscale";
 import type { Variables } from "../command/io";
+import {
+  readClientSettings,
+  readConsulToken,
+  readNamedFile,
+  readProductCa,
+  type ClientSettings,
+} from "./client-variables";
 import type { VaultCredentials } from "./vault-credentials";
 
 /** The operator's credentials; each may be missing. */
@@ -9,6 +16,7 @@ export interface Credentials extends VaultCredentials {
   readonly consulToken?: string;
   /** PEM of the CA of Consul's certificates. */
   readonly consulCa?: string;
+  readonly consulClient?: ClientSettings;
   readonly registryCa?: string;
   readonly tailscale?: TailscaleCredentials;
   readonly vultrKey?: string;
@@ -23,7 +31,9 @@ export class RejectedToken extends MissingCredential {}
 
 const SECRET_VARIABLES = [
   "CONSUL_HTTP_TOKEN",
+  "CONSUL_HTTP_AUTH",
   "NOMAD_TOKEN",
+  "NOMAD_HTTP_AUTH",
   "VAULT_TOKEN",
   "TAILSCALE_API_KEY",
   "TAILSCALE_OAUTH_CLIENT_SECRET",
@@ -52,26 +62,14 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
   const username = set("REGISTRY_USERNAME");
   const password = set("REGISTRY_PASSWORD");
   return {
-    consulToken: set("CONSUL_HTTP_TOKEN"),
-    consulCa: readCa(variables, "CONSUL_CACERT", readFile),
-    registryCa: readCa(variables, "REGISTRY_CACERT", readFile),
+    consulToken: readConsulToken(variables, readFile),
+    consulCa: readProductCa("CONSUL", variables, readFile),
+    consulClient: readClientSettings("CONSUL", variables, readFile),
+    registryCa: readNamedFile(variables, "REGISTRY_CACERT", readFile),
     vultrKey: set("VULTR_API_KEY"),
     ...(apiKey ? { tailscale: { apiKey } } : clientId && clientSecret ? { tailscale: { clientId, clientSecret } } : {}),
     ...(username && password ? { registry: { username, password } } : {}),
   };
-}
-
-/** Reads the PEM at the path in a variable; undefined when it is not set. @throws Error when that fails */
-export function readCa(variables: Variables, name: string, read: (path: string) => string): string | undefined {
-  const path = variables[name]?.trim();
-  if (!path) return undefined;
-  try {
-    return read(path);
-  } catch (error) {
-    throw new Error(
-      `${name} names ${path}, which cannot be read (${(error as Error).message}), so no certificate could be checked; correct it or unset it`,
-    );
-  }
 }
 
 /** What must never be printed. */

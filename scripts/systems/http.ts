@@ -59,6 +59,15 @@ export interface TransportOptions {
   readonly ca?: string;
   /** Name that the server's certificate must carry. @default the URL's host */
   readonly serverName?: string;
+  /** PEM of the client certificate, and of its key. @default none */
+  readonly cert?: string;
+  readonly key?: string;
+  /** Accepts any certificate, because the operator has asked for that. @default false */
+  readonly skipVerify?: boolean;
+  /** `user:password` for HTTP basic authentication. @default none */
+  readonly auth?: string;
+  /** Connects to this Unix socket instead of the URL's host. */
+  readonly socketPath?: string;
   /** Aborts the request. */
   readonly signal?: AbortSignal;
   /** @default 5 s */
@@ -113,13 +122,18 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
       ? new HttpsProxyAgent(proxy, { ...limits, signal: tunnel.signal })
       : new (secure ? https : http).Agent(limits);
     const sentAt = Date.now();
-    const route = proxy ? `${host} (through the proxy ${proxy.host})` : host;
+    const route = proxy ? `${host} (through the proxy ${proxy.host})` : (options.socketPath ?? host);
     let connected = false;
     const send = (secure ? https : http).request(url, {
       method,
       agent,
       signal,
       ca: options.ca,
+      cert: options.cert,
+      key: options.key,
+      ...(options.skipVerify ? { rejectUnauthorized: false } : {}),
+      ...(options.auth ? { auth: options.auth } : {}),
+      ...(options.socketPath ? { socketPath: options.socketPath } : {}),
       ...(options.serverName ? { servername: options.serverName } : {}),
       headers: { ...headers, ...(body === undefined ? {} : { "content-length": Buffer.byteLength(body) }) },
     });

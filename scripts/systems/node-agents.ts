@@ -7,6 +7,7 @@ import { REGISTRY_CREDENTIALS_FILE } from "../../environments/schema/defaults";
 import { UserError } from "../command/errors";
 import type { Variables } from "../command/io";
 import { parseJson } from "../command/json";
+import { readBoolean } from "./client-variables";
 
 const consulSelfSchema = z.object({
   Config: z.object({ NodeName: z.string(), Datacenter: z.string(), Server: z.boolean(), Version: z.string() }),
@@ -26,6 +27,9 @@ const nomadSelfSchema = z.object({
     DataDir: z.string(),
     NodeName: z.string(),
     Version: z.object({ Version: z.string() }),
+    Client: z
+      .object({ Reserved: z.object({ CPU: z.number(), MemoryMB: z.number(), DiskMB: z.number() }).nullish() })
+      .nullish(),
   }),
 });
 const nomadClientsSchema = z.array(z.object({ Name: z.string(), Address: z.string() }));
@@ -81,7 +85,9 @@ function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: reado
     name === "consul"
       ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
       : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
-  const urls = hosts.flatMap((host) => [`http://${host}:${http}`, `https://${host}:${https}`]);
+  // A request to the node's own agent, which is tried on loopback first, never leaves the node.
+  const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBoolean(variables, "CONSUL_HTTP_SSL");
+  const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
 }
 

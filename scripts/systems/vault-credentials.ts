@@ -1,14 +1,15 @@
 /** Vault's token, namespace and CAs, found the way the vault CLI finds them. */
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Variables } from "../command/io";
-import { readCa } from "./credentials";
+import { readClientSettings, readProductCa, type ClientSettings } from "./client-variables";
 
 export interface VaultCredentials {
   readonly vaultToken?: string;
   readonly vaultNamespace?: string;
   /** PEM of the CAs of Vault's certificate. */
   readonly vaultCa?: string;
+  readonly vaultClient?: ClientSettings;
 }
 
 /** @throws Error when a variable names a file or folder that cannot be read */
@@ -19,19 +20,7 @@ export function readVaultCredentials(variables: Variables, readFile: (path: stri
   return {
     vaultToken: set("VAULT_TOKEN") ?? ((loginFile && existsSync(loginFile) && readFile(loginFile).trim()) || undefined),
     vaultNamespace: set("VAULT_NAMESPACE"),
-    vaultCa:
-      readCa(variables, "VAULT_CACERT", readFile) ??
-      readCa(variables, "VAULT_CAPATH", (folder) => readCaFolder(folder, readFile)),
+    vaultCa: readProductCa("VAULT", variables, readFile),
+    vaultClient: readClientSettings("VAULT", variables, readFile),
   };
-}
-
-/** The certificates of all files in a folder and below it. */
-function readCaFolder(folder: string, readFile: (path: string) => string): string {
-  const certificates = readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .map((name) => join(folder, name))
-    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())
-    .map((path) => readFile(path))
-    .filter((text) => text.includes("-----BEGIN CERTIFICATE-----"));
-  if (certificates.length === 0) throw new Error("it contains no PEM certificate");
-  return certificates.join("\n");
 }

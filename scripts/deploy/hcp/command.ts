@@ -1,5 +1,6 @@
 /** `gvfx hcp`: HCP Terraform, or Terraform Enterprise, made ready for an environment. */
 import { Command } from "commander";
+import { readConsulToken } from "../../systems/client-variables";
 import type { Environment } from "../../../environments/schema";
 import { UnexpectedResponse } from "../../systems/http";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
@@ -64,7 +65,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           project: backend.project,
           agentPool,
           workspaces: wantedWorkspaces(env, backend),
-          variables,
+          variables: { ...variables, CONSUL_HTTP_TOKEN: readConsulToken(variables, task.readFile) },
           dryRun: plan,
           say: write,
         }).catch(refusedTo(backend));

@@ -80,6 +80,7 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
 
   const interview = new Interview(options, dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined));
   const notes: string[] = [];
+  const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
     const { file: found, memoryMib } = await discover({
       tailscale: tailscaleCli(withoutCredentials(variables)),
@@ -94,10 +95,10 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
       name,
       interview,
       overrides,
-      variables,
+      variables: { ...variables, CONSUL_HTTP_TOKEN: consulToken },
       acceptHostKeys: options.acceptHostKeys === true,
       releases: options.releases,
-      consulCa: readCredentials(variables, io.readFile).consulCa,
+      consulCa,
       say: io.say,
       note: (text) => void notes.push(text),
     });

@@ -53,7 +53,7 @@ export async function machineReport(
     dockerCheck(run),
     sshCheck(variables, run),
   ]);
-  const credentials = credentialsOf(env).map((credential) => credentialCheck(credential, variables));
+  const credentials = credentialsOf(env, variables).map((credential) => credentialCheck(credential, variables));
   const checks = [terraform, { ...docker, optional: true }, ssh, ...credentials];
   const toFillIn = documentationValues(env);
   return { checks, toFillIn, next: nextStep(env, toFillIn, checks) };
@@ -105,7 +105,7 @@ interface Credential {
 }
 
 /** Credentials that a deploy of this environment reads, in the order of the stacks. */
-function credentialsOf(env: Environment): Credential[] {
+function credentialsOf(env: Environment, variables: Readonly<Record<string, string | undefined>>): Credential[] {
   return [
     ...(env.vultr.enabled
       ? [{ anyOf: [["VULTR_API_KEY"]], purpose: `foundation creates ${env.witness.name} at Vultr` }]
@@ -118,7 +118,10 @@ function credentialsOf(env: Environment): Credential[] {
           },
         ]
       : []),
-    { anyOf: [["CONSUL_HTTP_TOKEN"]], purpose: "foundation and cutover write Consul roles, policies and keys" },
+    {
+      anyOf: [variables.CONSUL_HTTP_TOKEN_FILE ? ["CONSUL_HTTP_TOKEN_FILE"] : ["CONSUL_HTTP_TOKEN"]],
+      purpose: "foundation and cutover write Consul roles, policies and keys",
+    },
     ...(env.vault
       ? [{ anyOf: [["VAULT_TOKEN"]], purpose: "foundation writes Vault's auth method, roles and policies" }]
       : []),

@@ -82,7 +82,11 @@ export function createContext(
   return {
     env,
     credentials,
-    consul: new ConsulClient(env.consul.address, { signal, ca: credentials.consulCa }, credentials.consulToken),
+    consul: new ConsulClient(
+      env.consul.address,
+      { signal, ca: credentials.consulCa, ...credentials.consulClient },
+      credentials.consulToken,
+    ),
     vault: (server) => vaultAt(env, credentials, { signal, reach }, server),
     registry,
     hasRegistryLogin: async () => (await registryLogin()) !== undefined,
@@ -133,7 +137,7 @@ function vaultAt(
   address.host = reach(address.host);
   return new VaultClient(
     address.href,
-    { signal, ca: credentials.vaultCa, ...(serverName ? { serverName } : {}) },
+    { signal, ca: credentials.vaultCa, ...(serverName ? { serverName } : {}), ...credentials.vaultClient },
     credentials.vaultToken,
     env.vault.namespace ?? credentials.vaultNamespace,
   );

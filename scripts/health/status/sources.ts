@@ -27,8 +27,10 @@ export function platformSources(connection: Connection): PlatformSources {
     // Vault's health needs no token.
     vault:
       vault &&
-      (() =>
-        new VaultClient(vault.operatorAddress ?? vault.address, { ca: connection.credentials().vaultCa, ...BOUNDS })),
+      (() => {
+        const { vaultCa, vaultClient } = connection.credentials();
+        return new VaultClient(vault.operatorAddress ?? vault.address, { ca: vaultCa, ...vaultClient, ...BOUNDS });
+      }),
     lease: () => leaseAccess(connection).sources,
     unleased: () => unleasedWorkers(connection),
     gateways: env.nodes.map((node) => {

@@ -45,6 +45,7 @@ export function connectToLab(
         ...own,
         consulToken: consul.token,
         consulCa: consul.caPem,
+        consulClient: undefined,
         vaultToken: vault?.token,
         vaultCa: vault?.caPem,
         // Lazy and cached: few commands need the key, and reading it blocks the process.

@@ -23,17 +23,9 @@ function terraformVariables(): Record<string, string | undefined> {
       : { TF_PLUGIN_CACHE_DIR: resolve(PLUGIN_CACHE) }),
     // The shell may have set these for another cluster.
     ...Object.fromEntries(
-      [
-        "NOMAD_ADDR",
-        "NOMAD_TOKEN",
-        "NOMAD_CACERT",
-        "NOMAD_NAMESPACE",
-        "CONSUL_HTTP_ADDR",
-        "CONSUL_HTTP_TOKEN",
-        "VAULT_ADDR",
-        "VAULT_TOKEN",
-        "VAULT_NAMESPACE",
-      ].map((name) => [name, undefined]),
+      Object.keys(process.env)
+        .filter((name) => /^(CONSUL|NOMAD|VAULT)_/.test(name))
+        .map((name) => [name, undefined]),
     ),
   };
 }

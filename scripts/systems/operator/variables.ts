@@ -1,6 +1,7 @@
 /** Terraform's credentials for planning or deploying a stack. */
 import type { Environment } from "../../../environments/schema";
 import { terraformToken } from "../terraform/token";
+import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress } from "./addresses";
 import { localOutput } from "./local-state";
 
 /** What a process is given besides its own variables; undefined removes one. */
@@ -22,11 +23,16 @@ const OPERATOR: Variables = {
   TF_IN_AUTOMATION: "1",
   NOMAD_ADDR: undefined,
   NOMAD_CACERT: undefined,
+  NOMAD_CAPATH: undefined,
   NOMAD_NAMESPACE: undefined,
 };
 
 /** An operator's credentials are those of this process; a Nomad token that is not among them is foundation's, where its state is available. */
 export function operatorVariables(env: Environment, stack: string): Variables {
+  // The providers would ignore or misapply these variables. Refusing them here stops a first deploy before any change.
+  if (stack === "foundation" || stack === "cutover") requireUsableConsulAddress(env, process.env);
+  if (stack === "foundation") resolveNomadAddresses(env, process.env);
+  if (stack === "foundation" && env.vault) resolveVaultAddress(env.vault, process.env);
   return {
     ...OPERATOR,
     ...nomadToken(env, stack),

@@ -1,0 +1,97 @@
+/** The connection settings that the Consul, Nomad and Vault CLIs read from environment variables, with the same meaning. */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { ProblemError } from "../../contracts/problem";
+import type { Variables } from "../command/io";
+import type { TransportOptions } from "./http";
+
+export type ReadFile = (path: string) => string;
+type Product = "CONSUL" | "NOMAD" | "VAULT";
+
+/** Without the CA, which each product finds in its own way. */
+export type ClientSettings = Pick<TransportOptions, "serverName" | "cert" | "key" | "skipVerify" | "auth">;
+
+export function readVariable(variables: Variables, name: string): string | undefined {
+  return variables[name]?.trim() || undefined;
+}
+
+/** @param problem follows the variable's name. It must not quote a value that may be secret */
+export function refuseVariable(name: string, problem: string, fix: string = `unset ${name}`): never {
+  throw new ProblemError("unsupported-variable", { name }, `${name} ${problem}, so nothing was sent.\nFix: ${fix}`);
+}
+
+/** Accepts the spellings of Go's ParseBool. */
+export function readBoolean(variables: Variables, name: string): boolean | undefined {
+  const value = readVariable(variables, name);
+  if (value === undefined) return undefined;
+  if (/^(1|t|true|0|f|false)$/i.test(value)) return /^[1t]/i.test(value);
+  return refuseVariable(name, `is "${value}", which is not a boolean`, "set it to true or false, or unset it");
+}
+
+/** Reads the file that a variable names; undefined when it is not set. */
+export function readNamedFile(variables: Variables, name: string, read: ReadFile): string | undefined {
+  const path = readVariable(variables, name);
+  try {
+    return path && read(path);
+  } catch (error) {
+    return refuseVariable(
+      name,
+      `names ${path}, which cannot be read (${(error as Error).message})`,
+      "correct it or unset it",
+    );
+  }
+}
+
+/** The CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
+export function readProductCa(product: Product, variables: Variables, readFile: ReadFile): string | undefined {
+  return (
+    readNamedFile(variables, `${product}_CACERT`, readFile) ??
+    (product === "VAULT" ? readVariable(variables, "VAULT_CACERT_BYTES") : undefined) ??
+    readNamedFile(variables, `${product}_CAPATH`, (folder) => readCaFolder(folder, readFile))
+  );
+}
+
+/** The certificates of all files in a folder and below it. */
+function readCaFolder(folder: string, readFile: ReadFile): string {
+  const certificates = readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .map((name) => join(folder, name))
+    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())
+    .map((path) => readFile(path))
+    .filter((text) => text.includes("-----BEGIN CERTIFICATE-----"));
+  if (certificates.length === 0) throw new Error("it contains no PEM certificate");
+  return certificates.join("\n");
+}
+
+/** @returns undefined when none of the variables is set */
+export function readClientSettings(
+  product: Product,
+  variables: Variables,
+  readFile: ReadFile,
+): ClientSettings | undefined {
+  const names = [`${product}_CLIENT_CERT`, `${product}_CLIENT_KEY`];
+  const [cert, key] = names.map((name) => readNamedFile(variables, name, readFile));
+  if ((cert === undefined) !== (key === undefined)) {
+    const [set, missing] = cert === undefined ? names.toReversed() : names;
+    refuseVariable(set, `is set without ${missing}`, "set both, or neither");
+  }
+  const skipVerify =
+    product === "CONSUL"
+      ? readBoolean(variables, "CONSUL_HTTP_SSL_VERIFY") === false
+      : readBoolean(variables, `${product}_SKIP_VERIFY`);
+  const login = product === "VAULT" ? undefined : readVariable(variables, `${product}_HTTP_AUTH`);
+  const settings = Object.entries({
+    cert,
+    key,
+    skipVerify,
+    serverName: readVariable(variables, `${product}_TLS_SERVER_NAME`),
+    auth: login && (login.includes(":") ? login : `${login}:`),
+  }).filter(([, value]) => value);
+  return settings.length > 0 ? Object.fromEntries(settings) : undefined;
+}
+
+/** As in Consul's CLI, the file wins unless it is empty. */
+export function readConsulToken(variables: Variables, readFile: ReadFile): string | undefined {
+  return (
+    readNamedFile(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() || readVariable(variables, "CONSUL_HTTP_TOKEN")
+  );
+}

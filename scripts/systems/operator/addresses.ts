@@ -1,0 +1,106 @@
+/** Where the operator's commands reach Consul, Nomad and Vault: the environment's addresses, and the CLIs' standard variables. */
+import { CLUSTER_PORTS } from "../../../contracts/services";
+import type { Environment } from "../../../environments/schema";
+import type { Variables } from "../../command/io";
+import { readBoolean, readVariable, refuseVariable } from "../client-variables";
+
+const UNIX = "unix://";
+/** They reroute or change Vault's requests. */
+const UNSUPPORTED_FOR_VAULT: readonly string[] = [
+  "VAULT_AGENT_ADDR",
+  "VAULT_HTTP_PROXY",
+  "VAULT_PROXY_ADDR",
+  "VAULT_HEADERS",
+  "VAULT_MFA",
+  "VAULT_WRAP_TTL",
+];
+
+export interface ConsulRoute {
+  readonly addresses: readonly string[];
+  /** Set for a `unix://` address. */
+  readonly socketPath?: string;
+}
+
+/** CONSUL_HTTP_ADDR, for example a tunnel, replaces all other addresses. */
+export function resolveConsulRoute(env: Environment, variables: Variables): ConsulRoute {
+  const { consul } = env;
+  refuseConsulTenancy(variables);
+  const given = readVariable(variables, "CONSUL_HTTP_ADDR");
+  if (!given) {
+    refusePlainConsul(env, variables);
+    const each = consul.servers.map((server) => {
+      const url = new URL(consul.address);
+      url.hostname = server;
+      return url.origin;
+    });
+    return { addresses: [...new Set([new URL(consul.address).origin, ...each])] };
+  }
+  // Consul's CLI never falls back to HTTP once CONSUL_HTTP_SSL is true, whatever the address says.
+  const scheme = readBoolean(variables, "CONSUL_HTTP_SSL") || given.startsWith("https://") ? "https" : "http";
+  if (given.startsWith(UNIX) && given !== UNIX)
+    return { addresses: [`${scheme}://localhost`], socketPath: given.slice(UNIX.length) };
+  const rest = given.replace(/^https?:\/\//, "");
+  if (!rest.includes("://") && URL.canParse(`${scheme}://${rest}`)) return { addresses: [`${scheme}://${rest}`] };
+  throw new Error(
+    `CONSUL_HTTP_ADDR is "${given}", which is not a valid address, so Consul cannot be queried; correct it, or unset it to use ${consul.address} of the environment`,
+  );
+}
+
+/** For requests to `consul.address` itself, such as doctor's and Terraform's. */
+export function requireUsableConsulAddress(env: Environment, variables: Variables): void {
+  refuseConsulTenancy(variables);
+  refusePlainConsul(env, variables);
+}
+
+function refuseConsulTenancy(variables: Variables): void {
+  for (const name of ["CONSUL_NAMESPACE", "CONSUL_PARTITION"])
+    if ((readVariable(variables, name) ?? "default") !== "default")
+      refuseVariable(name, "is set, but the platform's keys and services are in Consul's default one");
+}
+
+function refusePlainConsul({ consul }: Environment, variables: Variables): void {
+  if (readBoolean(variables, "CONSUL_HTTP_SSL") && !consul.address.startsWith("https:"))
+    refuseVariable(
+      "CONSUL_HTTP_SSL",
+      `is true, but consul.address is ${consul.address}, where the token would travel without TLS`,
+      "set consul.address to the HTTPS port, or unset CONSUL_HTTP_SSL",
+    );
+}
+
+/** Any app node answers for the cluster. NOMAD_ADDR is tried first; the environment's CA tells another cluster apart. */
+export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: Variables): string[] {
+  const given = readVariable(variables, "NOMAD_ADDR");
+  if (given && !(given.startsWith("https://") && URL.canParse(given)))
+    refuseVariable(
+      "NOMAD_ADDR",
+      "is not an https:// address, and the platform's Nomad accepts only TLS",
+      `unset it, or export NOMAD_ADDR=${nomad.address}`,
+    );
+  const region = readVariable(variables, "NOMAD_REGION");
+  if (region && region !== nomad.region)
+    refuseVariable("NOMAD_REGION", `is ${region}, but the platform is in ${nomad.region}`);
+  const each = nodes.map(({ tailnetAddress }) => `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`);
+  return [
+    ...new Set([...(given ? [given] : []), nomad.address, ...each].map((address) => address.replace(/\/+$/, ""))),
+  ];
+}
+
+/** VAULT_ADDR must name the environment's Vault: the jobs would never read a secret that was written to another. */
+export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: Variables): string {
+  for (const name of UNSUPPORTED_FOR_VAULT) if (readVariable(variables, name)) refuseVariable(name, "is not supported");
+  if (readBoolean(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");
+  const { address, operatorAddress = address, servers } = vault;
+  const given = readVariable(variables, "VAULT_ADDR");
+  if (!given) return operatorAddress;
+  const { protocol, port } = new URL(address);
+  const known = [address, operatorAddress, ...servers.map((server) => `${protocol}//${server}:${port}`)];
+  const match = known.find((one) => URL.canParse(given) && new URL(one).href === new URL(given).href);
+  return (
+    match ??
+    refuseVariable(
+      "VAULT_ADDR",
+      `names another address than the environment's Vault (${operatorAddress})`,
+      "unset it, or make it vault.operatorAddress in the environment file",
+    )
+  );
+}
