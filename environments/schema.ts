@@ -13,7 +13,7 @@ import { coverageSchema } from "./schema/coverage";
 import { dataMoveSchema } from "./schema/data-move";
 import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
-import { label, withExample } from "./schema/fields";
+import { label, machineName, withExample } from "./schema/fields";
 import { gatewaySchema } from "./schema/gateway";
 import { labSchema } from "./schema/lab";
 import { leaseSchema } from "./schema/lease";
@@ -69,7 +69,7 @@ export const environmentSchema = z.strictObject({
    * Pins the RL service to one app node, for its memory or GPU (which Docker must expose to containers). If
    * omitted, replicas spread over both.
    */
-  rlServiceNode: label("server-2").optional(),
+  rlServiceNode: machineName("server-2").optional(),
   rollout: rolloutSchema,
   /** CPU and memory of each `<key>` allocation. */
   resources: resourcesSchema,

@@ -82,7 +82,8 @@ export class ConsulAgentTokens extends Construct {
     const description = `${HOLDERS[holder]} on ${node}`;
     // Node names are unique in a Consul datacenter, so these names are too.
     const policy = new AclPolicy(this, `${node}-${holder}-policy`, {
-      name: `${node}-${holder}`,
+      // Consul allows dots in a node's name, but not in a policy's.
+      name: `${node.replaceAll(".", "_")}-${holder}`,
       description,
       rules: consulPolicyText(rules),
     });

@@ -2,9 +2,12 @@
 import * as z from "zod";
 import { adoptionSchema } from "./adoption";
 import {
+  consulDatacenter,
   count,
   duration,
   label,
+  machineName,
+  nomadDatacenter,
   nonEmpty,
   portNumber,
   semver,
@@ -58,7 +61,7 @@ export const sshSchema = z.strictObject({
 
 export const appNodeSchema = z.strictObject({
   /** Node name in Nomad and Consul. */
-  name: label("server-1"),
+  name: machineName("server-1"),
   /** Full tailnet device name, used to tag the node. */
   tailnetName: nonEmpty("server-1.example-tailnet.ts.net"),
   /** Tailnet IPv4 address. */
@@ -82,7 +85,7 @@ export const appNodeSchema = z.strictObject({
 
 export const witnessSchema = z.strictObject({
   /** Node name of the third Nomad server, which runs no jobs. */
-  name: label("witness"),
+  name: machineName("witness"),
   /** Tailnet address of an existing machine. Omit it only if Vultr creates the witness. */
   tailnetAddress: tailnetAddress("100.64.0.13").optional(),
   /** Full device name of an existing machine, used to tag it. If omitted, its tags are unchanged. */
@@ -117,9 +120,9 @@ export const nomadSchema = z.strictObject({
   /** HTTPS API address for the provider and the CLI. */
   address: url("https://100.64.0.11:4646", /^https$/),
   /** Nomad region. */
-  region: label("global"),
+  region: machineName("global"),
   /** Nomad datacenter. */
-  datacenter: label("dc1"),
+  datacenter: nomadDatacenter("dc1"),
   /** Namespace of the platform's jobs and variables. */
   namespace: label("gvfx"),
   /** Data directory of the agents. */
@@ -174,11 +177,17 @@ export const consulSchema = z.strictObject({
    * Nodes that already run a Consul client agent, which is left unchanged.
    * @default []
    */
-  existingAgents: z.array(label("server-1")).optional(),
+  existingAgents: z.array(machineName("server-1")).optional(),
   /** Datacenter of the existing cluster. */
-  datacenter: label("dc1"),
+  datacenter: consulDatacenter("dc1"),
   /** DNS domain. Must differ between environments on one tailnet, because split DNS routes by domain. */
-  domain: withExample(z.string().regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/), "consul"),
+  domain: withExample(
+    z
+      .string()
+      .overwrite((text) => text.toLowerCase().replace(/\.$/, ""))
+      .regex(/^[a-z0-9_-]+(\.[a-z0-9_-]+)*$/),
+    "consul",
+  ),
   /** Confirms that the servers enforce ACLs with default deny. Must be true. */
   aclsEnabled: z.boolean(),
   /** Path on the nodes of the servers' CA certificate. Used when `address` is HTTPS. */

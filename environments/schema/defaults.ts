@@ -3,6 +3,9 @@ import { CLUSTER_PORTS, DEFAULT_PORTS } from "../../contracts/services";
 import { LEGACY_PID_FILES, legacyCommands } from "./legacy-commands";
 import { formatPath, valueAt, type Path } from "./paths";
 
+/** Withheld from jobs on an app node. */
+export const DEFAULT_RESERVED = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
+
 export const RELEASES = "https://releases.hashicorp.com";
 export const DEFAULT_VERSIONS = { nomad: "2.0.5", consul: "1.21.4" } as const;
 export const REGISTRY_CREDENTIALS_FILE = "/etc/nomad.d/registry.json";
@@ -57,7 +60,7 @@ export function defaultsFor(file: unknown) {
     protect: true,
     requireImageDigests: true,
     versions: { nomad: program("nomad"), consul: program("consul"), tailscale: "1.90.6" },
-    nodes: [{ ssh, reserved: { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" }, volumesRoot: "/srv/gvfx" }],
+    nodes: [{ ssh, reserved: { ...DEFAULT_RESERVED }, volumesRoot: "/srv/gvfx" }],
     witness: { name: "witness", ssh },
     vultr: { enabled: false, reason: "the witness exists already", plan: "vc2-1c-2gb", os: "Debian 12 x64 (bookworm)" },
     tailnet: {

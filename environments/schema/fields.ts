@@ -53,6 +53,32 @@ export const label = (example: string) =>
     example,
   );
 
+/** The name of a node or a Nomad region, which the operator's cluster may have already. It is used in DNS names and certificates. */
+export const machineName = (example: string): z.ZodString =>
+  withExample(
+    z
+      .string()
+      .regex(
+        /^(?=.{1,63}$)[A-Za-z0-9][\w-]*(\.[\w-]+)*$/,
+        "must be a name of letters, digits, dots, dashes and underscores that starts with a letter or digit, at most 63 characters",
+      ),
+    example,
+  );
+
+/** Nomad refuses only "*" and NUL. The other characters would need escaping in Terraform or on the nodes. */
+export const nomadDatacenter = (example: string): z.ZodString =>
+  withExample(z.string().regex(/^(?!.*[$%]\{)[^*"\\\p{Cc}]+$/u, 'must be a name without *, ", \\, ${ or %{'), example);
+
+/** Consul reads its datacenter in lower case, and so does this. */
+export const consulDatacenter = (example: string): z.ZodString =>
+  withExample(
+    z
+      .string()
+      .toLowerCase()
+      .regex(/^[a-z0-9_-]+$/, "must be a name of letters, digits, dashes and underscores"),
+    example,
+  );
+
 /** @param address IPv4, with or without a prefix length */
 export function inTailnet(address: string): boolean {
   const [a, b] = address.split(".").map(Number);

@@ -1,7 +1,18 @@
 /** How it is operated: backend, alerts, legacy, cutover thresholds. */
 import * as z from "zod";
 import { sshSchema } from "./cluster";
-import { count, duration, label, nonEmpty, urlOrSecret, portNumber, tailnetAddress, url, withExample } from "./fields";
+import {
+  count,
+  duration,
+  label,
+  machineName,
+  nonEmpty,
+  urlOrSecret,
+  portNumber,
+  tailnetAddress,
+  url,
+  withExample,
+} from "./fields";
 import { hostName } from "./host";
 
 export const backendSchema = z.discriminatedUnion("kind", [
@@ -40,7 +51,7 @@ const command = (example: string) => nonEmpty(example);
 export const legacySchema = z.strictObject({
   host: z.strictObject({
     /** The app node that also runs legacy. Omit it if legacy has its own machine. */
-    node: label("server-1").optional(),
+    node: machineName("server-1").optional(),
     /** Tailnet address of the legacy host. */
     tailnetAddress: tailnetAddress("100.64.0.31"),
     /** SSH login of the user who runs the app. */

@@ -4,7 +4,7 @@ import { METRICS_IMAGES } from "../../contracts/images";
 import { spelled } from "../../contracts/markets";
 import { byContainer, DEFAULT_PORTS } from "../../contracts/services";
 import { backupSchema } from "./backup";
-import { count, duration, label, nonEmpty, portNumber, size, withExample } from "./fields";
+import { count, duration, label, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
 
 const repository = (example: string) =>
   withExample(
@@ -157,7 +157,7 @@ export const tuningSchema = z.strictObject({
 
 export const dataPlaneSchema = z.strictObject({
   /** The data node: the app node that holds the Postgres and MinIO volumes. */
-  node: label("server-1"),
+  node: machineName("server-1"),
   /**
    * Disables the guard against empty volumes, which usually indicate the wrong disk. Set it for one deploy
    * only: a first boot without `gvfx deploy`, or to start over with no data.

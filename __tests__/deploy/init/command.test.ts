@@ -297,3 +297,27 @@ test.each([
   expect([api.memoryMax, rlService.memoryMax].map(String)).toEqual(limits);
   expect([api.memory, rlService.memory].map(String)).toEqual(["1GiB", "4GiB"]);
 });
+
+test("names that Nomad and Consul accept, and larger reservations, are kept", async () => {
+  const names = ["Box_One", "two.lan", "3rd"];
+  for (const [i, { answers }] of machines.slice(0, 3).entries()) {
+    const { Config } = answers["http://127.0.0.1:8500/v1/agent/self"] as { Config: object };
+    Object.assign(Config, { Datacenter: "home_lab", NodeName: names[i] });
+    const { config } = answers["http://127.0.0.1:4646/v1/agent/self"] as { config: object };
+    const Reserved = { CPU: 0, MemoryMB: i === 0 ? 4_096 : 256, DiskMB: 0 };
+    Object.assign(config, { Datacenter: "Cluster2", Region: "EU_west", Client: { Reserved } });
+  }
+  const env = await initialized(ALL);
+  expect(env).toMatchObject({
+    nomad: { datacenter: "Cluster2", region: "EU_west" },
+    consul: { datacenter: "home_lab" },
+  });
+  expect([...env.nodes, env.witness].map(({ name }) => name)).toEqual(names);
+  expect(env.nodes.map(({ reserved }) => [reserved.cpuMhz, reserved.memory.mib])).toEqual([
+    [1_000, 4_096],
+    [1_000, 1_024],
+  ]);
+  synthesize({ ...env, requireImageDigests: false }, join(folder, "out"));
+  const { resource } = JSON.parse(readFileSync(join(folder, "out/stacks/foundation/cdk.tf.json"), "utf8"));
+  for (const { name } of Object.values<{ name: string }>(resource.consul_acl_policy)) expect(name).toMatch(/^[\w-]+$/);
+});

@@ -1,10 +1,13 @@
 /** Turns the agents that were found on the nodes into the environment's `consul` and `nomad` sections. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { EnvironmentFile } from "../../../environments/schema";
-import { inTailnet, label } from "../../../environments/schema/fields";
+import { inTailnet, machineName } from "../../../environments/schema/fields";
+import { Size } from "../../../contracts/units";
+import { DEFAULT_RESERVED } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
 import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agents";
-import { matchDevices, type Device, type Tailnet } from "./tailnet";
+import { matchDevices } from "./devices";
+import type { Device, Tailnet } from "./tailnet";
 
 export interface FoundNode extends NodeFacts {
   readonly device: Device;
@@ -12,7 +15,7 @@ export interface FoundNode extends NodeFacts {
 
 /** Consul's node name, since the worker's lease is a session on that node; otherwise the name in the tailnet. */
 export function nodeName({ consul, device }: FoundNode): string {
-  return label("").safeParse(consul?.Config.NodeName).data ?? device.name;
+  return machineName("").safeParse(consul?.Config.NodeName).data ?? device.name;
 }
 
 /** @throws UserError when the nodes disagree: an environment has one value for all */
@@ -77,7 +80,9 @@ export function consulNotes(nodes: readonly FoundNode[], agents: readonly Consul
         ];
       return found === own
         ? []
-        : [`Consul's node name "${found}" is not a DNS label; its node_name must become "${own}".`];
+        : [
+            `Consul's node name "${found}" has characters other than letters, digits, dots, dashes and underscores; its node_name must become "${own}".`,
+          ];
     }),
   ];
 }
@@ -86,6 +91,21 @@ type NomadNode = FoundNode & { readonly nomad: NomadAgent };
 
 export function withNomad(nodes: readonly FoundNode[]): NomadNode[] {
   return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
+}
+
+/** The node's Nomad reservations that exceed the platform's defaults; undefined when there is none. */
+export function keepReservations({
+  nomad,
+}: FoundNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
+  const { CPU = 0, MemoryMB = 0, DiskMB = 0 } = nomad?.Client?.Reserved ?? {};
+  const larger = (mib: number, usual: string): string | undefined =>
+    mib > Size.parse(usual).mib ? `${mib}MiB` : undefined;
+  const reserved = {
+    cpuMhz: CPU > DEFAULT_RESERVED.cpuMhz ? CPU : undefined,
+    memory: larger(MemoryMB, DEFAULT_RESERVED.memory),
+    disk: larger(DiskMB, DEFAULT_RESERVED.disk),
+  };
+  return Object.values(reserved).some(Boolean) ? reserved : undefined;
 }
 
 export interface FoundNomad {
@@ -110,7 +130,9 @@ export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundN
   const others = found[0].nomad.clients
     .filter(({ Name }) => !found.some(({ nomad, device }) => Name === (nomad.NodeName || device.hostName)))
     .map(({ Name, Address }) => {
-      const devices = matchDevices(tailnet, Name.replace(/\.local$/, ""));
+      const devices = matchDevices(tailnet, Name.replace(/\.local$/, "")).filter(
+        ({ expired, shared }) => !expired && !shared,
+      );
       return { Name, address: inTailnet(Address) ? Address : devices.length === 1 ? devices[0].address : undefined };
     })
     .filter(({ address }) => !nodes.some(({ device }) => device.address === address));

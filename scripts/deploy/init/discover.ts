@@ -17,10 +17,12 @@ import {
   consulSection,
   findConsulServers,
   findNomad,
+  keepReservations,
   nodeName,
   withNomad,
   type FoundNode,
 } from "./clusters";
+import { findDevice, formatDevices } from "./devices";
 import { confirmHostKeys, formatHostKeys, readHostKey, type KeyScan } from "./host-keys";
 import { checkoutScript, FIND_CHECKOUTS, parseCheckout, parseCheckouts, type Checkout } from "./legacy-facts";
 import { chooseMachines } from "./machines";
@@ -34,7 +36,7 @@ import {
 import { findOverride, type Override } from "./overrides";
 import type { Interview } from "./questions";
 import { readChecksum, sortVersions, type Download } from "./releases";
-import { findDevice, formatDevices, readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
+import { readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
 
 /** Everything outside this process that discovery reads. */
 export interface Sources {
@@ -115,7 +117,10 @@ export async function discover(context: Discovery): Promise<Discovered> {
   const file: EnvironmentFile = {
     name,
     versions,
-    nodes: [first, second],
+    nodes: [
+      { ...first, reserved: keepReservations(nodes[0]) },
+      { ...second, reserved: keepReservations(nodes[1]) },
+    ],
     witness,
     tailnet: {
       controlServer: tailnet.controlServer,
@@ -145,6 +150,7 @@ async function logIn({ script }: Discovery, target: SshTarget, text: string): Pr
     return await script(target, text);
   } catch (error) {
     if (!(error instanceof SshFailure)) throw error;
+    if (error.reason === "approval") throw new UserError(error.message, { cause: error });
     const { name, user, host, port } = target;
     throw new UserError(
       `SSH to ${name} failed: ${error.message}\n` +

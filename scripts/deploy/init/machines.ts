@@ -3,10 +3,11 @@ import { port } from "../../../contracts/units";
 import type { Path } from "../../../environments/schema/paths";
 import { UserError } from "../../command/errors";
 import { parseList } from "../../command/options";
+import { findDevice } from "./devices";
 import type { SshAddress } from "./host-keys";
 import { findOverride, type Override } from "./overrides";
 import type { Interview } from "./questions";
-import { findDevice, type Device, type Tailnet } from "./tailnet";
+import type { Device, Tailnet } from "./tailnet";
 
 export interface Machine {
   readonly device: Device;

@@ -21,6 +21,10 @@ export interface Device {
   readonly online: boolean;
   readonly tagged: boolean;
   readonly self: boolean;
+  /** Its node key has expired. */
+  readonly expired: boolean;
+  /** It belongs to another tailnet. */
+  readonly shared: boolean;
 }
 
 export interface Tailnet {
@@ -42,9 +46,13 @@ const peerSchema = z.object({
   TailscaleIPs: z.array(z.string()).nullish(),
   Tags: z.array(z.string()).nullish(),
   Online: z.boolean().optional(),
+  Expired: z.boolean().optional(),
+  ShareeNode: z.boolean().optional(),
 });
 const statusSchema = z.object({
   BackendState: z.string(),
+  MagicDNSSuffix: z.string().nullish(),
+  CurrentTailnet: z.object({ MagicDNSSuffix: z.string().nullish() }).nullish(),
   Self: peerSchema.nullish(),
   Peer: z.record(z.string(), peerSchema).nullish(),
   User: z.record(z.string(), z.object({ ID: z.number(), LoginName: z.string() })).nullish(),
@@ -79,10 +87,13 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
   const { BackendState: state, Self: self } = status;
   if (state !== "Running" || !self)
     throw new UserError(`Tailscale is not connected (${state}), so no machine can be found.\nFix: tailscale up`);
+  const suffix =
+    status.CurrentTailnet?.MagicDNSSuffix || status.MagicDNSSuffix || self.DNSName.replace(/^[^.]*\.?/, "");
   const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): Device[] => {
     const address = peer.TailscaleIPs?.find(inTailnet);
     const tailnetName = peer.DNSName.replace(/\.$/, "") || peer.HostName;
-    if (!address) return [];
+    // Like tailscale status, omit Mullvad's exit nodes and the devices of users that a machine is shared with.
+    if (!address || peer.ShareeNode || tailnetName.endsWith(".mullvad.ts.net")) return [];
     return [
       {
         tailnetName,
@@ -93,6 +104,8 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
         online: peer === self || peer.Online === true,
         tagged: Boolean(peer.Tags?.length),
         self: peer === self,
+        expired: peer.Expired === true,
+        shared: peer.DNSName !== "" && suffix !== "" && !tailnetName.endsWith(`.${suffix.replace(/\.$/, "")}`),
       },
     ];
   });
@@ -108,32 +121,4 @@ async function readControlServer(cli: TailscaleCli): Promise<string | undefined>
   const prefs = parseJson(await cli(["debug", "prefs"]).catch(() => ""));
   const url = z.object({ ControlURL: z.url() }).safeParse(prefs).data?.ControlURL;
   return url && !new URL(url).hostname.endsWith(".tailscale.com") ? url.replace(/\/+$/, "") : undefined;
-}
-
-/** Tailnet names are unique, so they come before host names. @param word a tailnet name, host name or address */
-export function matchDevices({ devices }: Tailnet, word: string): Device[] {
-  const wanted = word.toLowerCase().replace(/\.$/, "");
-  const exact = devices.filter(({ name, tailnetName, address }) => [name, tailnetName, address].includes(wanted));
-  return exact.length > 0 ? exact : devices.filter(({ hostName }) => hostName.toLowerCase() === wanted);
-}
-
-/** @throws UserError unless exactly one device matches */
-export function findDevice(tailnet: Tailnet, word: string): Device {
-  const found = matchDevices(tailnet, word);
-  if (found.length === 1) return found[0];
-  throw new UserError(
-    `${found.length === 0 ? "No" : "More than one"} device in the tailnet is called "${word}".\n` +
-      `Fix: use a name or an address from this list\n${formatDevices(found.length > 0 ? found : tailnet.devices)}`,
-  );
-}
-
-export function formatDevices(devices: readonly Device[]): string {
-  const width = Math.max(...devices.map(({ name }) => name.length));
-  return devices
-    .map(({ name, address, os, online, self }) => {
-      const remark = self ? ", this machine" : online ? "" : ", offline";
-      return `  ${name.padEnd(width)}  ${address.padEnd(15)}  ${os}${remark}`;
-    })
-    .sort()
-    .join("\n");
 }

@@ -1,0 +1,65 @@
+/** Finds the device that the operator means, and lists devices. */
+import { UserError } from "../../command/errors";
+import type { Device, Tailnet } from "./tailnet";
+
+/** Rows of a list: about one screen. */
+const MAX_LISTED = 20;
+
+const isUsable = ({ expired, shared }: Device): boolean => !expired && !shared;
+
+/**
+ * A reinstalled machine joins as "name-1" and keeps its host name, so a device with the exact name wins only while it is online.
+ * @param word a tailnet name, host name or address
+ */
+export function matchDevices({ devices }: Tailnet, word: string): Device[] {
+  const wanted = word.toLowerCase().replace(/\.$/, "");
+  const unique = devices.filter(({ tailnetName, address }) => [tailnetName, address].includes(wanted));
+  if (unique.length > 0) return unique;
+  const named = devices.filter(({ name }) => name === wanted);
+  if (named.length === 1 && named[0].online && isUsable(named[0])) return named;
+  return devices.filter((device) => named.includes(device) || device.hostName.toLowerCase() === wanted);
+}
+
+/** @throws UserError unless exactly one device matches, and it can be used */
+export function findDevice(tailnet: Tailnet, word: string): Device {
+  const found = matchDevices(tailnet, word);
+  if (found.length === 0)
+    throw new UserError(
+      `No device in the tailnet is called "${word}".\nFix: use a name or an address from this list\n${formatDevices(tailnet.devices, word)}`,
+    );
+  if (found.length > 1)
+    throw new UserError(
+      `More than one device in the tailnet is called "${word}".\nFix: use the address of the one that you mean\n${formatDevices(found)}`,
+    );
+  const [device] = found;
+  if (device.shared)
+    throw new UserError(
+      `${device.tailnetName} is shared from another tailnet, so your tailnet's policy cannot tag it.\nFix: choose a machine of your own tailnet`,
+    );
+  if (device.expired)
+    throw new UserError(
+      `The key of ${device.name} (${device.address}) has expired, so it cannot be reached.\nFix: run tailscale up on it, or choose another machine`,
+    );
+  return device;
+}
+
+/** @param wanted a name that was not found; a long list keeps the names that are most like it */
+export function formatDevices(devices: readonly Device[], wanted: string = ""): string {
+  const pairs = [...wanted.toLowerCase().matchAll(/(?=(..))/g)].map(([, pair]) => pair);
+  const rank = (device: Device): number =>
+    pairs.filter((pair) => device.name.includes(pair)).length + (isUsable(device) && device.online ? 0.5 : 0);
+  const listed = devices.toSorted((a, b) => rank(b) - rank(a)).slice(0, MAX_LISTED);
+  const label = (device: Device): string => (device.shared ? device.tailnetName : device.name);
+  const width = Math.max(...listed.map((device) => label(device).length));
+  const rows = listed.map(
+    (device) =>
+      `  ${label(device).padEnd(width)}  ${device.address.padEnd(15)}  ${[device.os, ...describeState(device)].join(", ")}`,
+  );
+  const omitted = devices.length - listed.length;
+  return [...rows.sort(), ...(omitted > 0 ? [`  and ${omitted} more: tailscale status`] : [])].join("\n");
+}
+
+function describeState({ self, online, expired, shared }: Device): string[] {
+  if (self) return ["this machine"];
+  return [...(shared ? ["shared from another tailnet"] : []), ...(expired ? ["expired"] : online ? [] : ["offline"])];
+}
