@@ -1,14 +1,13 @@
 /** The real Nomad starts with an operator's files and the platform's. The node and its former agent are doubles. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { join } from "node:path";
+import { Duration } from "../../contracts/units";
+import { makeCertificates } from "../health/doctor/doubles/certificates";
 import { missingProgram } from "../keys/secrets/dev-servers";
 import { describeUnless } from "../systems/terraform/terraform";
 import { FormerAgentDouble } from "./former-agent-double";
-import { Duration } from "../../contracts/units";
 
 const missing = (): string | undefined =>
   missingProgram("nomad") ??
-  missingProgram("openssl") ??
   (spawnSync("unshare", ["--net", "--mount", "true"]).status === 0 ? undefined : "namespaces cannot be created");
 
 /** @param copied replaces the copy of the operator's file, as if a setting had no reset */
@@ -21,13 +20,11 @@ async function prepare(config: string, name = "nomad.hcl", copied?: string) {
     node.write("usr/local/bin/nomad", program, 0o755);
     node.delete("bin/unshare");
     node.configure(config, name);
-    const [key, certificate] = ["key", "certificate"].map((file) => join(node.root, file));
-    const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server.global.nomad";
-    execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], { stdio: "ignore" });
+    const { cert, key } = makeCertificates();
     const withCertificates = (bundle: string): string =>
       bundle.replace(
         /^(@@file .*\/tls\/(.*)\n)[^@]*/gm,
-        (_all, head, file) => head + node.read(file.includes("key") ? "key" : "certificate"),
+        (_all, head, file) => head + (file.includes("key") ? key : cert),
       );
     const timings = { answerWait: Duration.seconds(60), poll: Duration.seconds(1) };
     const { status, stderr } = await node.run("prepare", withCertificates, timings);

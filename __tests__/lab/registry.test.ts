@@ -22,7 +22,9 @@ echo "$*" >>${calls}
 case "$*" in
   *"image inspect"*missing*) echo "No such image" >&2; exit 1 ;;
   *"image inspect"*) echo "sha256:\${IMAGE_ID:-aaaaaaaaaaaa}bbbb" ;;
-  push*) echo "latest: digest: ${digest(1)} size: 1" ;;
+  push*)
+    if rm ${folder}/reset 2>/dev/null; then echo "read: connection reset by peer" >&2; exit 1; fi
+    echo "latest: digest: ${digest(1)} size: 1" ;;
   pull*missing*) exit 1 ;;
 esac
 `,
@@ -100,3 +102,12 @@ test("an environment without a lock file of its own is refused: the committed on
     /images\.lockFile/,
   );
 });
+
+test("a push whose connection is reset is repeated", async () => {
+  writeFileSync(join(folder, "reset"), "");
+  await registry().publish(
+    () => "tag",
+    () => undefined,
+  );
+  expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length + 1);
+}, 20_000);

@@ -110,11 +110,12 @@ test("the environment's own VAULT_ADDR is accepted", () => {
 
 test("CONSUL_HTTP_SSL is refused for a consul.address without TLS, also for doctor and Terraform", () => {
   const connection = open({ CONSUL_HTTP_SSL: "true" }, plainConsul);
-  const replaced = jest.replaceProperty(process, "env", { CONSUL_HTTP_SSL: "true" });
+  const original = process.env;
+  process.env = { CONSUL_HTTP_SSL: "true" };
   try {
     for (const use of [connection.consul, connection.credentials, () => stackVariables(plainConsul, "foundation")])
       expect(use).toThrow(refusalOf("CONSUL_HTTP_SSL"));
   } finally {
-    replaced.restore();
+    process.env = original;
   }
 });

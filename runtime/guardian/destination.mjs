@@ -143,7 +143,7 @@ export async function sendAlert(settings, secrets, alert, send = call) {
   const movedTo = parsed(response.text)?.parameters?.migrate_to_chat_id;
   if (movedTo && response.status === 400 && (settings.format ?? detectFormat(url)) === "telegram")
     response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
-  expectSuccess(response, url, secrets);
+  expectSuccess(response, resolveUrl(settings.destination, secrets), secrets);
 }
 
 /** @param {DestinationSettings} settings @param {Secrets} secrets @returns {Promise<void>} @throws {Error} unless it was accepted */

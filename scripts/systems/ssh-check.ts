@@ -1,5 +1,4 @@
 /** Tailscale SSH in check mode holds a login until the operator has opened a URL, which it sends as a banner. */
-import { writeStderr } from "../command/output";
 
 /** Whether the operator is there to open the URL, and where it is shown. */
 export interface CheckPrompt {
@@ -20,7 +19,7 @@ export class SshCheck {
     private readonly abandon: () => void,
     private readonly prompt: CheckPrompt = {
       interactive: Boolean(process.stdin.isTTY || process.stderr.isTTY),
-      show: writeStderr,
+      show: (text) => void process.stderr.write(`${text}\n`),
     },
   ) {}
 
