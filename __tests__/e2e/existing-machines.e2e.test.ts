@@ -139,7 +139,9 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   step("init writes the environment file", 3, async () => {
-    expect(commands).toEqual(["init", "doctor", "deploy", "status"].map((name) => `npm run gvfx -- ${name}`));
+    expect(commands).toEqual(
+      ["init", "doctor", "deploy", "status", "trading halt"].map((name) => `npm run gvfx -- ${name}`),
+    );
     began = Date.now();
     await type(`${commands[0]} ${initFlags()}`);
   });
