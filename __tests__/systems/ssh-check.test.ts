@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../contracts/units";
+import { listenForNotices, showNotice } from "../../scripts/command/notices";
 import { approveSshChecks, runScript } from "../../scripts/systems/ssh";
 import { streamBetween } from "../../scripts/systems/ssh-stream";
 
@@ -30,6 +31,15 @@ test("at a terminal the URL is shown, and the script runs once it is approved", 
   const checkPrompt = { interactive: true, show: jest.fn(approve) };
   expect(await runScript(target, "echo ran\n", { variables, checkPrompt })).toEqual(["ran"]);
   expect(checkPrompt.show.mock.calls).toEqual([[expect.stringContaining(CHECK_URL)]]);
+});
+
+test("a live task list receives the URL, since it holds back standard error", async () => {
+  const listener = jest.fn(approve);
+  const stopListening = listenForNotices(listener);
+  await runScript(target, "", { variables, checkPrompt: { interactive: true, show: showNotice } }).finally(
+    stopListening,
+  );
+  expect(listener.mock.calls).toEqual([[expect.stringContaining(CHECK_URL)]]);
 });
 
 test("the banner is not reported as the cause of a script's failure", async () => {

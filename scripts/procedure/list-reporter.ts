@@ -1,5 +1,6 @@
 /** Shows all steps as a live list at a terminal. listr2 only draws: each of its tasks waits for the runner's step. */
 import type { ListrTask } from "listr2";
+import { listenForNotices } from "../command/notices";
 import { formatDoneStep, type Reporter, type StepDisplay } from "./reporter";
 import type { Step, Steps } from "./step";
 
@@ -66,10 +67,13 @@ function createRow(step: Step): Row {
       async task(_, task) {
         shown = task;
         const began = Date.now();
-        const redraw = () => (task.title = `${title} (${((Date.now() - began) / 1_000).toFixed(0)} s)`);
+        let notices = "";
+        const stopListening = listenForNotices((text) => (notices += `\n${text}`));
+        const redraw = () => (task.title = `${title} (${((Date.now() - began) / 1_000).toFixed(0)} s)${notices}`);
         const timer = setInterval(redraw, REDRAW_MS);
         const result = await ended;
         clearInterval(timer);
+        stopListening();
         if (typeof result !== "string") throw result;
         task.title = result;
       },

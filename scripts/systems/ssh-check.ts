@@ -1,4 +1,5 @@
 /** Tailscale SSH in check mode holds a login until the operator has opened a URL, which it sends as a banner. */
+import { showNotice } from "../command/notices";
 
 /** Whether the operator is there to open the URL, and where it is shown. */
 export interface CheckPrompt {
@@ -19,7 +20,7 @@ export class SshCheck {
     private readonly abandon: () => void,
     private readonly prompt: CheckPrompt = {
       interactive: Boolean(process.stdin.isTTY || process.stderr.isTTY),
-      show: (text) => void process.stderr.write(`${text}\n`),
+      show: showNotice,
     },
   ) {}
 

@@ -1,4 +1,5 @@
 /** What a person at a terminal sees while checks run: one line a target. */
+import { listenForNotices } from "../../command/notices";
 import type { Check } from "./check";
 import type { Result } from "./runner";
 
@@ -28,13 +29,22 @@ export async function terminalProgress(checks: readonly Check[]): Promise<Progre
   });
   const title = ({ target, ended, total }: (typeof targets)[number]): string => `${target}: ${ended} of ${total}`;
   const list = new Listr(
-    targets.map((entry) => ({
-      title: title(entry),
-      task: (_context: unknown, task: { title: string }): Promise<void> => {
-        entry.show = (text) => (task.title = text);
-        return entry.finished;
+    [
+      ...targets.map((entry) => ({
+        title: title(entry),
+        task: (_context: unknown, task: { title: string }): Promise<void> => {
+          entry.show = (text) => (task.title = text);
+          return entry.finished;
+        },
+      })),
+      {
+        task: (_context: unknown, task: { title: string }): Promise<void> =>
+          showNotices(
+            task,
+            targets.map(({ finished }) => finished),
+          ),
       },
-    })),
+    ],
     // The command itself hears an interrupt, and reports what was seen by then.
     { concurrent: true, registerSignalListeners: false, rendererOptions: { clearOutput: true } },
   );
@@ -49,4 +59,15 @@ export async function terminalProgress(checks: readonly Check[]): Promise<Progre
     },
     done: async () => void (await running),
   };
+}
+
+/** A row below the targets, which has no title until there is a notice. */
+async function showNotices(task: { title: string }, until: readonly Promise<void>[]): Promise<void> {
+  const notices: string[] = [];
+  const stopListening = listenForNotices((text) => {
+    notices.push(text);
+    task.title = notices.join("\n");
+  });
+  await Promise.all(until);
+  stopListening();
 }
