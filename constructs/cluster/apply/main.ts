@@ -2,7 +2,7 @@
 
 /**
  * Three modes. `prepare`, for adoption only: everything that can be done while the former
- * agent runs, so that all three servers then switch within seconds. `start`: a node whose server does not run, or has never been in a
+ * agent runs, so that all three servers then switch within seconds. `start`: an adopted node switches. A node whose server does not run, or has never been in a
  * cluster, is brought up at once: starting a server cannot cost a quorum, and
  * the first start of all three would wait for ever otherwise. `turn`: everything
  * else, one node after the other, with a healthy cluster before and after.
