@@ -68,6 +68,11 @@ test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
   ["driver.blacklist in", (node) => node.configure('client { options { "driver.blacklist" = "qemu,docker" } }')],
   ["fingerprint.allowlist in", (node) => node.configure('client { options { "fingerprint.allowlist" = "cpu" } }')],
   ["forbids env", (node) => node.configure('client { template { function_denylist = ["plugin", "env"] } }')],
+  ["client.node_class in", (node) => node.configure('client { node_class = "witness" }')],
+  [
+    "client.max_dynamic_port in",
+    (node) => node.configure("client { min_dynamic_port = 25000, max_dynamic_port = 40000 }"),
+  ],
   ["client.node_max_allocs in", (node) => node.configure("client { node_max_allocs = 5 }")],
   ["reserves 8787", (node) => node.configure('client { reserved { reserved_ports = "22,8500-8800" } }')],
   ["Nomad job default/gvfx-worker.", (node) => node.job("gvfx-worker")],

@@ -2,6 +2,7 @@
  * Which of the operator's Nomad settings adoption resets or refuses. Any other setting is kept, unless the platform's
  * file sets it too. Nomad merges files in order, but a later file cannot turn a switch off, empty a value or shorten a list.
  */
+import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
 import { formatRewrites, type Rewrite } from "./config-reader";
 
 export interface Reset extends Rewrite {
@@ -24,6 +25,7 @@ export const RESETS: readonly Reset[] = [
   { match: /^server\.enabled_schedulers=/, value: "[]", reason: "the platform's jobs need all schedulers" },
   { match: /^server\.num_schedulers=0$/, value: "1", reason: "any two servers must be able to schedule" },
   { match: /^server\.non_voting_server=/, value: "false", reason: "all three servers must vote" },
+  { match: /^client\.default_ineligible=/, value: "false", reason: "a new client must accept the platform's jobs" },
   { match: /^server\.encrypt=/, value: '""', reason: "the platform has its own gossip key" },
   {
     match: /^tls\.(verify_https_client|verify_server_hostname|rpc_upgrade_mode)=/,
@@ -47,6 +49,7 @@ export const HIDDEN = "(hidden)";
 
 /** With all services on one node, and their replacements during a rollout. */
 const MIN_ALLOCATIONS = 30;
+const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
 
 /**
  * Defines `survey_settings`, which prints a "setting" line for each setting and a "problem" line for each refused one,
@@ -89,6 +92,13 @@ check_client_setting() {
       for function in env key keyOrDefault service secret nomadVar nomadVarExists; do
         ! lists "$function" || refuse_setting "$key" "forbids $function, which the platform's templates call" "Remove $function from it"
       done
+      ;;
+    client.node_class)
+      [ "$value" != ${NODE_CLASS.witness} ] || refuse_setting "$key" "is a class that the platform's jobs avoid" "Choose another class"
+      ;;
+    client.min_dynamic_port | client.max_dynamic_port)
+      [ "$value" -eq 0 ] || { [ "$value" -ge ${FIRST_PORT} ] && [ "$value" -le ${LAST_PORT} ]; } ||
+        refuse_setting "$key" "is outside the ports that the tailnet policy opens" "Set it within ${FIRST_PORT} to ${LAST_PORT}"
       ;;
     client.node_max_allocs)
       [ "$value" -eq 0 ] || [ "$value" -ge ${MIN_ALLOCATIONS} ] ||

@@ -29,7 +29,7 @@ export function findReplacedSettings(env: Environment, name: string, settings: r
   const platform = readPlatformSettings(env, name);
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
     // A witness that was a client stays one.
-    if (UNSET.includes(from) || path === "client.enabled") return [];
+    if (UNSET.includes(from) || (path === "client.enabled" && from === "true")) return [];
     const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];
     const isDropped = block !== undefined && [...platform.keys()].some((own) => own.startsWith(block));
