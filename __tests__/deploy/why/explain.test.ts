@@ -233,6 +233,9 @@ test("gvfx why of a lab uses the lab's states, not the shell's variables, and re
 describe("a system job that failed", () => {
   test("is dead where its newest allocation failed and its node is well", async () => {
     const dead = await findDeadAllocations(nomad(), "gvfx-gateway");
+    // In an adopted cluster, only the app nodes count.
+    expect(await findDeadAllocations(nomad(), "gvfx-gateway", [dead[0].node])).toEqual([dead[0]]);
+    expect(await findDeadAllocations(nomad(), "gvfx-gateway", ["another"])).toEqual([]);
     expect(dead).toEqual([
       {
         job: "gvfx-gateway",

@@ -31,7 +31,9 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         const asked: readonly string[] = jobs.length > 0 ? jobs : jobsOf(env);
         const [deployments, deaths, allocations] = await Promise.all([
           Promise.all(asked.map((job) => findFailedDeployment(nomad, job))),
-          Promise.all(asked.map((job) => findDeadAllocations(nomad, job))),
+          Promise.all(
+            asked.map((job) => findDeadAllocations(nomad, job, env.nomad.adopt && env.nodes.map(({ name }) => name))),
+          ),
           new NomadClient(endpoint).allocations(),
         ]);
         const failures = deployments.filter((failure) => failure !== undefined);

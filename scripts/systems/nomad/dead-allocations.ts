@@ -48,9 +48,14 @@ export function stopCommand(namespace: string, allocation: string): string {
 /**
  * The job's dead allocations; none when it is no system job, is stopped or is not deployed.
  * Down and ineligible nodes are skipped: they get their allocation when they return.
+ * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too. @default all
  * @throws UnexpectedResponse when Nomad does not say, for example to a token that may not read
  */
-export async function findDeadAllocations(nomad: NomadApi, job: string): Promise<DeadAllocation[]> {
+export async function findDeadAllocations(
+  nomad: NomadApi,
+  job: string,
+  appNodes?: readonly string[],
+): Promise<DeadAllocation[]> {
   const found = jobSchema.safeParse(await nomad.read(`/v1/job/${job}`, `Nomad's job ${job}`));
   if (!found.success || found.data.Type !== "system" || found.data.Stop) return [];
   const allocations = await nomad.allocations(job);
@@ -60,7 +65,7 @@ export async function findDeadAllocations(nomad: NomadApi, job: string): Promise
       ({ Status, SchedulingEligibility, Drain }) =>
         Status === "ready" && SchedulingEligibility === "eligible" && !Drain,
     )
-    .filter(({ Name }) => !excludesNode(found.data, Name))
+    .filter(({ Name }) => (appNodes?.includes(Name) ?? true) && !excludesNode(found.data, Name))
     .flatMap((node): DeadAllocation[] => {
       const [newest] = allocations
         .filter(({ NodeID }) => NodeID === node.ID)
