@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { decoded } from "../../../contracts/text-file";
+import { readStandardInput } from "../../command/standard-input";
 import type { Variables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
 
@@ -29,7 +30,7 @@ export class GivenValues {
 
   constructor(io: GivenDependencies, variables: Variables) {
     this.readFile = io.readFile ?? ((path) => decoded(readFileSync(path)));
-    this.readInput = io.readInput ?? (() => decoded(readFileSync(0)));
+    this.readInput = io.readInput ?? (() => decoded(readStandardInput()));
     this.otherVault = io.otherVault ?? ((address) => sourceVault(address, variables, this.readFile));
     this.prompt =
       "prompt" in io
