@@ -103,7 +103,7 @@ export async function checkBucket(
       `the backup node cannot reach ${endpoint}: ${code}`,
       "Correct the host in dataPlane.backup.s3.repository, or the node's egress",
     );
-  if (status === "404")
+  if (status === "404" || code === "InvalidBucketName")
     return fail(
       `${endpoint} has no bucket ${bucket}`,
       "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
