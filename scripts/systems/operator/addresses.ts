@@ -94,7 +94,8 @@ export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, va
   if (!given) return operatorAddress;
   const { protocol, port } = new URL(address);
   const known = [address, operatorAddress, ...servers.map((server) => `${protocol}//${server}:${port}`)];
-  const match = known.find((one) => URL.canParse(given) && new URL(one).href === new URL(given).href);
+  const normalize = (url: string): string => (URL.canParse(url) ? new URL(url).href.replace(/\/+$/, "") : url);
+  const match = known.find((one) => normalize(one) === normalize(given));
   return (
     match ??
     refuseVariable(
