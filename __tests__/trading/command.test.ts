@@ -162,6 +162,17 @@ describe("halt", () => {
     expect(await exitOf(HALT, "a lost node left an order")).toBe(0);
   });
 
+  test("status counts the orders of a lost node as halt does", async () => {
+    const placed = [40_000, 0].map((age) => ({ created_at: new Date(Date.now() - age).toISOString() }));
+    await exitOf(HALT);
+    platform.app.placed = placed;
+    expect((await reportOf("status")).killSwitches).toMatchObject([{ inFlight: 2 }]);
+    platform.down.add("server-2");
+    expect((await reportOf("status")).killSwitches).toMatchObject([{ inFlight: 1, interrupted: 1 }]);
+    platform.app.placed = placed.slice(0, 1);
+    expect((await trading(["status"])).text).toMatch(/platform kill switch +on\nThe lost node left 1 order /);
+  });
+
   test("a trade that a crashed API left behind is not in flight", async () => {
     platform.app.placed = [{ created_at: "2026-01-01T00:00:00Z" }];
     expect(await exitOf(HALT)).toBe(0);

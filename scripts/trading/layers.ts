@@ -32,7 +32,7 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
 export async function applyToKillSwitch(
   { name: database, clients }: AppDatabase,
   action: KillSwitchAction,
-  interruptedAfter?: Duration,
+  interruptedAfter?: Duration | Promise<Duration | undefined>,
 ): Promise<KillSwitchState> {
   const deadline = AbortSignal.timeout(KILL_SWITCH_TIMEOUT.milliseconds);
   const attempts = clients.map(
@@ -40,7 +40,8 @@ export async function applyToKillSwitch(
   );
   try {
     const { enabled, reason, pendingAges } = await hedge(attempts, HEDGE_AFTER.milliseconds);
-    const interrupted = pendingAges.filter((age) => age >= (interruptedAfter?.seconds ?? Infinity)).length;
+    const limit = (await interruptedAfter)?.seconds ?? Infinity;
+    const interrupted = pendingAges.filter((age) => age >= limit).length;
     const orders = { inFlight: pendingAges.length - interrupted, ...(interrupted > 0 && { interrupted }) };
     return { database, state: enabled ? "on" : "off", reason, ...orders };
   } catch (failure) {

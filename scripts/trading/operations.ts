@@ -57,11 +57,14 @@ function toState(
 export async function readTrading(access: TradingAccess, known?: ConsulResult): Promise<TradingState> {
   const consul = known ?? (await settle(access.store.read()));
   const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
-  const [gateways, killSwitches] = await Promise.all([
-    Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway))),
-    Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "read" }))),
-  ]);
-  return toState(consul, gateways, killSwitches);
+  const gateways = Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
+  const interruptedAfter = gateways.then((states) =>
+    states.some(({ state }) => state === "down") ? INTERRUPTED_AFTER : undefined,
+  );
+  const killSwitches = await Promise.all(
+    databases.map((database) => applyToKillSwitch(database, { kind: "read" }, interruptedAfter)),
+  );
+  return toState(consul, await gateways, killSwitches);
 }
 
 /** Like {@link readTrading}, but returns undefined without further requests if Consul has no halt. */

@@ -82,6 +82,14 @@ function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
     : ["Not every part was seen to pass orders.", "Fix: gvfx trading resume"];
 }
 
+function describeInterruptedOrders({ killSwitches }: TradingState): string[] {
+  const count = killSwitches.reduce((sum, { interrupted = 0 }) => sum + interrupted, 0);
+  if (count === 0) return [];
+  return [
+    `The lost node left ${pluralize(count, "order")} without an outcome. The exchange may have executed what the app still lists as "placed".`,
+  ];
+}
+
 export function formatHaltResult(state: TradingState): string {
   const verdict = judgeTrading(state);
   if (verdict === "partial") return formatReport(state, [...adviseOnPartialHalt(state), CLOSE_POSITIONS]);
@@ -99,12 +107,12 @@ export function formatHaltResult(state: TradingState): string {
     : ["No order is in flight."];
   if (state.gateways.some(({ inFlight }) => inFlight > 0))
     orders.push("The kill switch stops the requests that still wait in a gateway.");
-  const interrupted = state.killSwitches.reduce((sum, { interrupted = 0 }) => sum + interrupted, 0);
-  if (interrupted > 0)
-    orders.push(
-      `The lost node left ${pluralize(interrupted, "order")} without an outcome. The exchange may have executed what the app still lists as "placed".`,
-    );
-  return formatReport(state, [...orders, CLOSE_POSITIONS, "To resume: gvfx trading resume"]);
+  return formatReport(state, [
+    ...orders,
+    ...describeInterruptedOrders(state),
+    CLOSE_POSITIONS,
+    "To resume: gvfx trading resume",
+  ]);
 }
 
 export function formatResumeResult(state: TradingState): string {
@@ -112,7 +120,7 @@ export function formatResumeResult(state: TradingState): string {
 }
 
 export function formatTradingStatus(state: TradingState): string {
-  if (judgeTrading(state) !== "partial") return formatReport(state, []);
+  if (judgeTrading(state) !== "partial") return formatReport(state, describeInterruptedOrders(state));
   const ordered = state.halt !== undefined || judgeGateways(state) === "halted";
   return formatReport(state, ordered ? adviseOnPartialHalt(state) : adviseOnKillSwitch(state));
 }
