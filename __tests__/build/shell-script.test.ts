@@ -1,0 +1,34 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { loadShellScript } from "../../constructs/shell-script";
+import { SOURCES } from "../../environments/place";
+
+function load(source: string, values?: Record<string, string | number>): string {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-script-"));
+  try {
+    writeFileSync(join(folder, "example.sh"), source);
+    return loadShellScript(relative(SOURCES, join(folder, "example.sh")), values);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+test("drops comment lines, and keeps the shebang and every other #", () => {
+  expect(load('#!/bin/sh\n# Why.\n#\n  # Indented.\necho "${#1} # text"\n')).toBe('#!/bin/sh\necho "${#1} # text"\n');
+});
+
+test("inserts values verbatim, once", () => {
+  expect(load("@@A@@ @@B_2@@ @@A@@\n", { A: "$& @@B_2@@\n# kept", B_2: 0 })).toBe(
+    "$& @@B_2@@\n# kept 0 $& @@B_2@@\n# kept\n",
+  );
+});
+
+test("accepts a BOM and CRLF", () => {
+  expect(load("\uFEFF# Why.\r\ntrue\r\n")).toBe("true\n");
+});
+
+test("refuses a missing and an unused value", () => {
+  expect(() => load("@@A@@\n")).toThrow("no value was given for @@A@@");
+  expect(() => load("# @@A@@\n", { A: 1 })).toThrow("has no placeholder for A");
+});

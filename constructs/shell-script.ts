@@ -1,0 +1,31 @@
+/** Loads the `.sh` files that are sent to nodes and containers. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { SOURCES } from "../environments/place";
+
+const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
+const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
+
+/** Removes whole-line comments, so that editing one restarts no job. A shebang stays. */
+export function stripShellComments(source: string): string {
+  return source.replace(COMMENT_LINE, "");
+}
+
+/**
+ * Returns a script without its comments, with each `@@NAME@@` replaced.
+ * @param path relative to the repository's root
+ * @param values inserted verbatim: the caller quotes them for the shell
+ * @throws Error unless the placeholders and the values have the same names
+ */
+export function loadShellScript(path: string, values: Readonly<Record<string, string | number>> = {}): string {
+  // Git on Windows may check a file out with CRLF, which a shell reads as part of each command.
+  const source = readFileSync(join(SOURCES, path), "utf8").replace(/^\uFEFF|\r(?=\n)/g, "");
+  const unused = new Set(Object.keys(values));
+  const script = stripShellComments(source).replace(PLACEHOLDER, (placeholder, name: string) => {
+    if (values[name] === undefined) throw new Error(`${path}: no value was given for ${placeholder}`);
+    unused.delete(name);
+    return String(values[name]);
+  });
+  if (unused.size > 0) throw new Error(`${path} has no placeholder for ${[...unused].join(", ")}`);
+  return script;
+}
