@@ -1,4 +1,4 @@
-/** The order of the system: four stacks, each after the one that it needs. */
+/** Declares and synthesizes the four stacks in dependency order: foundation, data-plane, app and cutover. */
 import { readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { App } from "cdktf";
@@ -23,7 +23,10 @@ import { LabStack } from "./stacks/lab";
 
 export { authorityOf, imageLock, rotationOf, STACK_IDS };
 
-/** Declares the four stacks of an environment in an app, under the guardrails: so are stacks that are declared before or after. */
+/**
+ * Declares an environment's stacks in `app`, and applies the guardrails to all of its stacks, including those added
+ * earlier or later.
+ */
 export function declareStacks(
   app: App,
   environment: Environment,
@@ -33,7 +36,8 @@ export function declareStacks(
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
   const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login });
   if (lab) foundation.addDependency(lab);
-  // Known, it is a text of each stack; else what foundation finds out crosses.
+  // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
+  // foundation's output.
   const shared = { environment, images, nomadCaPem: authorityOf(environment) ?? foundation.nomadCaPem };
 
   const dataPlane = new DataPlaneStack(app, "data-plane", shared);
@@ -57,14 +61,14 @@ export function declareStacks(
   });
 }
 
-/** How many rules a synth that succeeds has held to. */
+/** Returns the number of guardrail rules that a successful synth has passed. */
 export function guardrailCount(): number {
   return JOB_RULES.length + RESOURCE_RULES.length;
 }
 
 /**
- * Writes the four stacks of an environment to `outdir` (default: CDKTF_OUTDIR, else cdktf.out).
- * @throws Error when a guardrail is broken; what was written is removed then
+ * Writes an environment's stacks to `outdir` (default: CDKTF_OUTDIR, or else cdktf.out).
+ * @throws Error if a guardrail is violated, after removing the written stacks
  */
 export function synthesize(environment: Environment, outdir?: string): void {
   const app = new App({ outdir, stackTraces: false });
@@ -73,10 +77,10 @@ export function synthesize(environment: Environment, outdir?: string): void {
 }
 
 /**
- * Writes the four stacks of an environment where it keeps them.
- * @param asked folder in which cdktf will look for them. @default it will not
- * @returns the folder
- * @throws Error when a guardrail is broken; no stack is left in the folder then
+ * Writes an environment's stacks to its own output directory, and prepares their Terraform working directories.
+ * @param asked the directory in which cdktf expects the stacks; omit it when cdktf is not the caller
+ * @returns the environment's output directory
+ * @throws Error if a guardrail is violated, in which case no stack is left in the directory
  */
 export function synthesizeInPlace(environment: Environment, asked?: string): string {
   const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir), asked);
@@ -86,13 +90,17 @@ export function synthesizeInPlace(environment: Environment, asked?: string): str
   return folder;
 }
 
-/** Synthesizes an app, and leaves no stack behind when a guardrail is broken or a text holds a secret. */
+/**
+ * Synthesizes an app. Removes its stacks and throws if one violates a guardrail, contains a secret or has a dangling
+ * reference.
+ */
 export function synthesizeGuarded(app: App): void {
   const texts = () => stackFiles(app.outdir).map((file) => [basename(dirname(file)), join(app.outdir, file)] as const);
   try {
     app.synth();
   } catch (error) {
-    // Stacks that were written before the breach was found, and those of the last time: neither is what was asked for.
+    // Remove the stacks written before the error and those from the previous synth, so that none can be deployed by
+    // mistake.
     for (const [, file] of texts()) rmSync(file);
     throw error;
   }

@@ -1,4 +1,7 @@
-/** The app: api, frontend and rl-service twice each, the worker once, and the gateway in front. */
+/**
+ * The app stack: the replicated api, frontend and rl-service jobs, the singleton worker, and the gateway in front of
+ * them.
+ */
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import { ADDED_KEYS, JOBS, jobsOf } from "../contracts/services";
@@ -17,7 +20,7 @@ import { PlatformStack } from "../constructs/state/platform-stack";
 export interface AppStackProps {
   readonly environment: Environment;
   readonly images: ImageLock;
-  /** PEM of the authority that signed the Nomad servers' certificates; foundation's output. */
+  /** PEM of the CA that signed the Nomad servers' certificates, from the foundation stack. */
   readonly nomadCaPem: string;
 }
 
@@ -33,7 +36,7 @@ export class AppStack extends PlatformStack {
     const variables = new AppVariables(this, "variables", { environment }).resources;
     const deploy = { preventDestroy: false, requireImageDigests, dependsOn: variables };
 
-    // The data plane's images too. Nothing waits for it, and it for nothing.
+    // Pre-pulls all images, including the data plane's. It has no dependencies, and nothing depends on it.
     new NomadJob(this, "images", { job: imagesJob(environment, images), preventDestroy: false, requireImageDigests });
     new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...deploy });
     new NomadJob(this, "api", { job: apiJob(environment, images), ...deploy });
@@ -48,7 +51,7 @@ export class AppStack extends PlatformStack {
       const job = JOB_BUILDERS[key](environment, images);
       new NomadJob(this, job.id.replace("gvfx-", ""), { job, preventDestroy: false, requireImageDigests });
     }
-    // Beside the services, not after them: it serves each as soon as Consul names it.
+    // The gateway does not depend on the services: it routes to each one as soon as that is registered in Consul.
     new NomadJob(this, "gateway", { job: gatewayJob(environment, images), preventDestroy: false, requireImageDigests });
   }
 }

@@ -1,4 +1,7 @@
-/** The gated, reversible move from legacy to Nomad: switches, identities, and what a deploy may rely on. */
+/**
+ * The cutover stack, which supports the gated, reversible migration from the legacy host to Nomad: the switches, the
+ * guardian, the tokens, and preconditions on the gates' verdicts.
+ */
 import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
@@ -19,7 +22,7 @@ import { TerraformData } from "../constructs/state/terraform-data";
 export interface CutoverStackProps {
   readonly environment: Environment;
   readonly images: ImageLock;
-  /** PEM of the authority that signed the Nomad servers' certificates; foundation's output. */
+  /** PEM of the CA that signed the Nomad servers' certificates, from the foundation stack. */
   readonly nomadCaPem: string;
 }
 
@@ -52,15 +55,15 @@ export class CutoverStack extends PlatformStack {
       job: guardianJob(environment, images),
       preventDestroy: false,
       requireImageDigests: environment.requireImageDigests,
-      // Until both sides share one Convex, a roll-back to legacy loses data.
+      // Automatic rollback requires the data move: until both sides share one Convex, a rollback to legacy loses data.
       preconditions:
         environment.cutover.guardianMode === "act"
           ? evidence.requires("data-move", 'Letting the guardian act (cutover.guardianMode = "act")')
           : [],
-      // After the switches: it reads them in its first round.
+      // The guardian reads the switches in its first round, so they must exist first.
       dependsOn: [switches.keys],
     });
-    // `terraform output -raw …`: for the cutover's operator, and for the legacy worker's settings.
+    // Tokens for the cutover operator and the legacy worker's settings. Read them with `terraform output -raw NAME`.
     this.token("operator-nomad-token", operator.nomadToken.secretId, "Nomad token of the cutover's operator");
     this.token(
       "operator-consul-token",

@@ -1,4 +1,4 @@
-/** Postgres, MinIO and Convex, and their backup. */
+/** The data-plane stack: Postgres, MinIO, Convex, and the jobs that back them up. */
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import type { Environment } from "../environments/schema";
@@ -15,7 +15,7 @@ import { PlatformStack } from "../constructs/state/platform-stack";
 export interface DataPlaneStackProps {
   readonly environment: Environment;
   readonly images: ImageLock;
-  /** PEM of the authority that signed the Nomad servers' certificates; foundation's output. */
+  /** PEM of the CA that signed the Nomad servers' certificates, from the foundation stack. */
   readonly nomadCaPem: string;
 }
 
@@ -35,14 +35,14 @@ export class DataPlaneStack extends PlatformStack {
       ...deploy,
       dependsOn: [postgres.resource, objectstore.resource],
     });
-    // Not protected: it keeps nothing itself, and its volume outlives it.
+    // The backup job needs no destroy protection: its data is on a host volume, which outlives the job.
     const backup = new NomadJob(this, "backup", {
       job: backupJob(environment, images),
       ...deploy,
       preventDestroy: false,
       dependsOn: [postgres.resource, objectstore.resource],
     });
-    // After gvfx-backup: a new stream forces a run of it, for its base backup.
+    // The stream depends on gvfx-backup, because a new stream forces a run of that job to get its base backup.
     new NomadJob(this, "backup-stream", {
       job: backupStreamJob(environment, images),
       ...deploy,

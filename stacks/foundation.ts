@@ -1,4 +1,4 @@
-/** From three machines and an existing Consul to a Nomad cluster that jobs can be deployed to. */
+/** The foundation stack: turns three machines and an existing Consul into a Nomad cluster that is ready for jobs. */
 import { TerraformOutput, type ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
@@ -29,14 +29,14 @@ import { WitnessName } from "../constructs/tailnet/witness-name";
 
 export interface FoundationStackProps {
   readonly environment: Environment;
-  /** Which generations of the cluster's keys are in use. */
+  /** The generations of the cluster's keys that are in use. */
   readonly rotation: Rotation;
-  /** Login to the machines of a lab. @default the environment's host keys, and the operator's SSH agent */
+  /** SSH credentials for a lab's machines. @default the environment's host keys and the operator's SSH agent */
   readonly lab?: LabLogin;
 }
 
 export class FoundationStack extends PlatformStack {
-  /** PEM of the authorities that sign the Nomad servers' certificates, two while they are rotated; public. */
+  /** PEM of the CA that signs the Nomad servers' certificates, or of both CAs during a rotation. Not sensitive. */
   readonly nomadCaPem: string;
 
   constructor(scope: Construct, id: string, { environment, rotation, lab }: FoundationStackProps) {
@@ -53,7 +53,7 @@ export class FoundationStack extends PlatformStack {
         ? new WitnessName(this, "witness-name", environment)
         : undefined;
     const login = lab && labLogin(this, lab);
-    // A witness with a device name is on the tailnet already.
+    // A witness with a tailnet name has already joined the tailnet.
     const labWitness = environment.witness.tailnetName ? undefined : login?.machines[environment.witness.name];
     const tailnet = hasTailnet(environment)
       ? new Tailnet(this, "tailnet", {
@@ -86,7 +86,8 @@ export class FoundationStack extends PlatformStack {
       protect,
     });
     this.nomadCaPem = pki.caCertPem;
-    // Also when no stack reads it: writing the CA file must not leave foundation with a pending change.
+    // Export the CA even when no stack references it. Otherwise, writing the CA file would remove the output and leave
+    // this stack with a pending change.
     for (const attribute of pki.caCertAttributes()) this.registerOutgoingCrossStackReference(attribute);
 
     const agentTokens = new ConsulAgentTokens(this, "consul-agents", {
@@ -160,7 +161,8 @@ export class FoundationStack extends PlatformStack {
       value: pki.caCertPem,
       description: "Nomad's CA certificate, for NOMAD_CACERT",
     }).overrideLogicalId("nomad-ca");
-    // `terraform output -raw deployer-token`: for data-plane, app, pull requests and people. cutover writes ACL objects and needs the management token.
+    // Output one token per role, for the data-plane and app stacks, pull requests and operators: `terraform output -raw
+    // deployer-token`. The cutover stack writes ACL objects, so it needs the management token instead.
     for (const [role, token] of Object.entries(access.tokens))
       new TerraformOutput(this, `${role}-token`, {
         value: token.secretId,
@@ -173,8 +175,8 @@ export class FoundationStack extends PlatformStack {
       description: "Nomad management token, for emergencies only",
     });
     management.overrideLogicalId("management-token");
-    // The output changes only once Nomad knows the next token, so an interrupted rotation goes on with one that works.
-    // (cdktf's own dependsOn writes an expression here, which Terraform refuses.)
+    // Update the output only after Nomad has accepted the new token, so that an interrupted rotation resumes with a
+    // valid one. This is an override because cdktf's dependsOn emits an expression here, which Terraform rejects.
     management.addOverride("depends_on", [acl.address]);
   }
 }

@@ -1,4 +1,7 @@
-/** The machines of the lab, and what in production exists already: Consul, Vault, a registry, the legacy host. */
+/**
+ * The lab stack: containers that act as the nodes, and as the systems that already exist in production (Consul, Vault,
+ * a registry and the legacy host).
+ */
 import { DataDockerImage } from "@cdktf/provider-docker/lib/data-docker-image";
 import { Network } from "@cdktf/provider-docker/lib/network";
 import { DockerProvider } from "@cdktf/provider-docker/lib/provider";
@@ -29,7 +32,7 @@ export interface LabStackProps {
 }
 
 export class LabStack extends PlatformStack {
-  /** For foundation, which delivers to the nodes. */
+  /** SSH credentials with which the foundation stack provisions the lab's nodes. */
   readonly login: LabLogin;
 
   constructor(scope: Construct, id: string, { environment, lab }: LabStackProps) {
@@ -45,7 +48,8 @@ export class LabStack extends PlatformStack {
       network: new Network(this, "network", {
         name: lab.network.name,
         ipamConfig: [{ subnet: lab.network.subnet }],
-        // A restarted engine says more of the network than was asked for, which would replace it under its machines.
+        // After a restart, Docker reports additional IPAM settings. The diff would replace the network while machines
+        // are attached.
         lifecycle: { ignoreChanges: ["ipam_config"] },
       }).name,
     };
@@ -95,7 +99,7 @@ export class LabStack extends PlatformStack {
       });
     }
 
-    // Legacy trades by its tailnet address.
+    // The exchange's allowlist includes the legacy host, which places orders from its tailnet address.
     const known = environment.egress ? [...environment.egress.addresses, environment.legacy.host.tailnetAddress] : [];
     new LabMachine(this, "exchange", {
       ...network,
@@ -103,11 +107,12 @@ export class LabStack extends PlatformStack {
       address: lab.exchange.tailnetAddress,
       image: built("exchange"),
       aliases: [OUTSIDE_NAME],
-      // Also when any will do: the provider keeps a variable that is no longer given.
+      // Set the variable even when it is empty (any address allowed), because the Docker provider keeps a variable that
+      // is removed.
       env: { KNOWN_ADDRESSES: known.join(" ") },
     });
     legacyMachine(this, network, environment, { image: built("legacy"), login: ssh, nodes: machines });
-    // Resolve names as split DNS lets people's devices do.
+    // These machines simulate users' devices, which resolve names through the nodes as with split DNS.
     const devices = {
       device: lab.device.tailnetAddress,
       ...(lab.tailnet ? { guest: lab.tailnet.guest } : {}),

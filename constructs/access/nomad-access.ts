@@ -1,4 +1,4 @@
-/** The platform's namespace in Nomad, how the scheduler behaves, and who may do what. */
+/** Creates the platform's Nomad namespace, the scheduler configuration, and the ACL policies, roles and tokens. */
 import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
 import { AclRole } from "@cdktf/provider-nomad/lib/acl-role";
 import { AclToken } from "@cdktf/provider-nomad/lib/acl-token";
@@ -26,16 +26,19 @@ import { secretVariables } from "./secret-rights";
 export interface NomadAccessProps {
   /** Name of the platform's namespace. */
   readonly namespace: string;
-  /** Refuse to destroy the namespace. */
+  /** Sets `prevent_destroy` on the namespace. */
   readonly protect: boolean;
-  /** Nomad Variables hold the secrets, and the operator manages them. @default false */
+  /** Whether secrets are stored in Nomad Variables, in which case the operator role may manage them. @default false */
   readonly secretVariables?: boolean;
-  /** What must be there before Nomad can be asked: its ACL bootstrap. @default none */
+  /** Resources that must exist before Nomad's API is usable: the ACL bootstrap. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
 interface Role {
-  /** @param secrets the variables that hold secrets */
+  /**
+   * Builds the role's ACL rules.
+   * @param secrets paths of the Nomad variables that hold secrets
+   */
   readonly rules: (namespace: string, secrets: readonly string[]) => NomadRules;
   readonly description: string;
 }
@@ -49,7 +52,7 @@ const ROLES: Readonly<Record<NomadRole, Role>> = {
 
 export class NomadAccess extends Construct {
   readonly namespace: Namespace;
-  /** Client tokens. Their secret ids are in the state of this stack: docs/decisions lists them. */
+  /** One client token per role. Their secret IDs are stored in this stack's Terraform state (see docs/decisions). */
   readonly tokens: Readonly<Record<NomadRole, AclToken>>;
 
   constructor(scope: Construct, id: string, props: NomadAccessProps) {
@@ -59,18 +62,19 @@ export class NomadAccess extends Construct {
     this.namespace = new Namespace(this, "namespace", {
       name: props.namespace,
       description: "tv-goldviewfx",
-      // Containers only: exec and raw_exec would run on the node that holds the keys.
+      // Allow only Docker: exec and raw_exec tasks would run directly on the node, which holds the keys.
       capabilities: { enabledTaskDrivers: ["docker"] },
       lifecycle: { preventDestroy: props.protect },
       dependsOn,
     });
 
     new SchedulerConfig(this, "scheduler", {
-      // Two app nodes: losing one should take as little as possible with it.
+      // Spread allocations over the two app nodes, so that losing one affects as few as possible.
       schedulerAlgorithm: "spread",
-      // Tasks with memory_max may use memory that happens to be free.
+      // Lets tasks with memory_max use memory that is currently free.
       memoryOversubscriptionEnabled: true,
-      // A preempted allocation has no follower that waits for it, so a preempted worker would run beside its replacement. On for system jobs by default.
+      // Disable preemption, which is on by default for system jobs. Nomad does not wait for a preempted allocation to
+      // stop, so a preempted worker would run alongside its replacement.
       preemptionConfig: {
         service_scheduler_enabled: false,
         batch_scheduler_enabled: false,
@@ -91,7 +95,7 @@ export class NomadAccess extends Construct {
         name: `${props.namespace}-variables-${service}`,
         description: `Nomad variables that ${jobId} reads`,
         rulesHcl: nomadPolicyText(variableReaderRules(props.namespace, service)),
-        // For the workload identities of this one job; no token carries it.
+        // The policy applies to this job's workload identities only. It is not attached to any token.
         jobAcl: { namespace: props.namespace, jobId },
         dependsOn: [this.namespace],
       });
@@ -133,8 +137,8 @@ export class NomadAccess extends Construct {
       dependsOn,
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });
-    // Without expiry: Nomad's servers refuse one beyond 24 h, and a deploy or a guardian that fails at night because
-    // its token ended is worse than a token that is replaced on purpose (terraform apply -replace).
+    // The token has no TTL: Nomad's servers reject one above 24 h, and an expired token would break a deploy or the
+    // guardian unattended. Rotate it explicitly with `terraform apply -replace`.
     return new AclToken(this, `token-${role}`, { name, type: "client", role: [{ id: aclRole.id }] });
   }
 }

@@ -1,4 +1,4 @@
-/** What each token holder may do in Nomad, as data. Exact names wherever a name is known. */
+/** Nomad ACL rules for each role and job. Rules use exact names instead of globs wherever the name is known. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import {
@@ -15,7 +15,7 @@ import type { AppService } from "../../contracts/services";
 import { policyText } from "./policy-text";
 import { SECRET_HISTORY } from "./secret-rights";
 
-/** The fine-grained capabilities that the platform grants, of the many that Nomad has. */
+/** The subset of Nomad's namespace capabilities that the platform grants. */
 export type NamespaceCapability =
   | "list-jobs"
   | "read-job"
@@ -36,7 +36,7 @@ export type NamespaceCapability =
   | "force-periodic-job";
 export type VariableCapability = "list" | "read" | "write" | "destroy";
 
-/** A Nomad ACL policy; what no rule grants is denied. */
+/** A Nomad ACL policy. Anything that it does not grant is denied. */
 export type NomadRules = {
   readonly namespace: Readonly<
     Record<
@@ -56,34 +56,39 @@ export type NomadRules = {
 };
 
 const READ: readonly NamespaceCapability[] = ["list-jobs", "read-job"];
-/** A plan of Terraform refreshes jobs (read-job) and asks the scheduler what would happen (plan-job); it submits nothing. */
+/** Capabilities for `terraform plan`: refresh jobs (read-job) and dry-run the scheduler (plan-job). */
 const PLAN: readonly NamespaceCapability[] = [...READ, "plan-job"];
 /**
- * `purge-job`, because a job that is only stopped stays, and holds its namespace. No `submit-job`, which would also
- * revert and dispatch. No `scale-job`: a count changed by hand is drift that no plan shows.
+ * Capabilities for `terraform apply`. `purge-job` is needed because a stopped job stays registered and blocks deleting
+ * its namespace. `submit-job` is omitted because it also allows revert and dispatch, and `scale-job` because a manually
+ * changed count is drift that no plan shows.
  */
 const DEPLOY: readonly NamespaceCapability[] = [...PLAN, "register-job", "deregister-job", "purge-job"];
 
 const CATALOG_VARIABLES = [MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)];
 const BACKUP_VARIABLES = [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE];
-/** Every entry below the ledger's folder. */
+/** Glob that matches the Nomad variables of all cutover ledger entries. */
 const LEDGER = `${CUTOVER_VARIABLES}/*`;
 
-/** `cdktf deploy data-plane`, `app` and the job of `cutover`: jobs, their host volumes, the catalog's variables. */
+/**
+ * Returns the deployer's rules: manage jobs, their host volumes, and the market catalog and tuning variables. They
+ * cover the data-plane and app stacks, and the cutover stack's job.
+ */
 export function deployerRules(namespace: string): NomadRules {
   return {
     namespace: {
       [namespace]: { capabilities: DEPLOY, variables: paths(CATALOG_VARIABLES, ["read", "write", "destroy"]) },
     },
-    // Registering a job that mounts a volume asks for this, besides register-job.
+    // Registering a job that mounts a host volume needs this rule in addition to register-job.
     host_volume: volumes(),
   };
 }
 
 /**
- * Day two: the rights of a deployer, and drain, logs, exec, restart, deployments,
- * snapshots. Reads the ledger of a cutover; only the cutover operator writes it.
- * @param secrets variables that hold secrets. No `destroy`: a missing secret stops the jobs that read it
+ * Returns the operator's rules: the deployer's, plus node drains, logs, exec, restarts, deployment control and
+ * snapshots. The cutover ledger is read-only; only the cutover operator writes it.
+ * @param secrets paths of the variables that hold secrets. `destroy` is not granted, because a missing secret stops the
+ * jobs that read it
  */
 export function operatorRules(namespace: string, secrets: readonly string[] = []): NomadRules {
   const deployer = deployerRules(namespace);
@@ -120,7 +125,9 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
   };
 }
 
-/** For `cdktf diff` in pull requests, and for people who only look. Reads no logs or files, and writes nothing. */
+/**
+ * Returns read-only rules, for `cdktf diff` in pull requests and for viewers. They exclude logs and allocation files.
+ */
 export function readerRules(namespace: string): NomadRules {
   return {
     namespace: {
@@ -133,19 +140,28 @@ export function readerRules(namespace: string): NomadRules {
   };
 }
 
-/** The cutover's guardian sees jobs and allocations, and writes its verdicts to the ledger. It acts through Consul keys alone. */
+/**
+ * Returns the rules of the guardian role: read jobs and allocations, and write verdicts to the cutover ledger.
+ * Rollbacks are done through Consul keys, so they need no Nomad capability.
+ */
 export function guardianRules(namespace: string): NomadRules {
   return { namespace: { [namespace]: { capabilities: READ, variables: paths([LEDGER], ["read", "write"]) } } };
 }
 
+/** Additional access that the cutover operator needs in some environments. */
 export interface MigrationRights {
-  /** Nomad variables with the secrets that the migration reads. @default none */
+  /** Paths of the Nomad variables that hold the secrets needed by the migration. @default none */
   readonly secretVariables?: readonly string[];
-  /** List the jobs of every namespace, to find a worker of the app that is not ours. @default false */
+  /**
+   * Allows listing jobs in all namespaces, to detect an app worker that the platform does not manage. @default false
+   */
   readonly foreignJobs?: boolean;
 }
 
-/** For the operator of a cutover: preflight, smoke, the ledger. No `destroy`: ledger entries are never taken back. */
+/**
+ * Returns the cutover operator's rules, which cover preflight checks, smoke tests and the ledger. `destroy` is not
+ * granted, because ledger entries are never deleted.
+ */
 export function cutoverOperatorRules(
   namespace: string,
   { secretVariables: secrets = [], foreignJobs }: MigrationRights = {},
@@ -168,15 +184,17 @@ export function cutoverOperatorRules(
 }
 
 /**
- * The guardian's job adds to its own part of the ledger, and reads it back when a write was in doubt. No `destroy`. It watches the age of the newest backup.
+ * Returns the rules for the guardian job's workload identity.
  *
- * It brings back jobs that Nomad has given up (docs/decisions/0017-given-up.md). `revert-job` runs an earlier version again, which needs a tag
- * for a moment, and cannot register new content. Reverting a job that mounts a volume needs the right to that volume.
- * `alloc-lifecycle` stops one copy of a service when all run on one node. Nomad then places it on another.
- *
- * It also brings back a system job's failed allocation (docs/decisions/0011-system-jobs.md). `read-job` shows the job and its allocations.
- * `evaluate-job` makes the scheduler look at the job again, and changes no job. Nomad grants both for a whole namespace only.
- * A failed allocation does not say whether its node is still there, so the guardian reads nodes. It does nothing about a lost node.
+ * - Variables: it appends to its part of the ledger, reads that back after a write with an unknown outcome, and reads
+ *   the backup status. `destroy` is not granted.
+ * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying (docs/decisions/0017-given-up.md).
+ *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
+ * - `alloc-lifecycle` stops one replica of a service whose replicas all run on one node, so that Nomad places it on
+ *   another.
+ * - `read-job` and `evaluate-job` replace a system job's failed allocation (docs/decisions/0011-system-jobs.md). An
+ *   evaluation does not change the job. Nomad grants both only for an entire namespace.
+ * - Node read access shows whether a failed allocation's node is still up. The guardian takes no action on a lost node.
  */
 export function guardianJobRules(namespace: string): NomadRules {
   return {
@@ -196,7 +214,7 @@ export function guardianJobRules(namespace: string): NomadRules {
   };
 }
 
-/** The backup's job writes the outcome of its runs. It also takes the snapshot of Nomad's state that each backup holds. */
+/** Returns the backup job's rules: write its status variable, and take the Nomad snapshot that each backup includes. */
 export function backupJobRules(namespace: string): NomadRules {
   return {
     namespace: { [namespace]: { variables: paths([BACKUP_STATUS_VARIABLE], ["read", "write"]) } },
@@ -205,8 +223,8 @@ export function backupJobRules(namespace: string): NomadRules {
 }
 
 /**
- * The backup stream publishes its status, and forces a run of the backup job when it needs a base backup.
- * `list-jobs` shows whether one is running. Nomad grants both capabilities for a whole namespace only.
+ * Returns the backup stream's rules: write its status variable, and force a run of the backup job when it needs a base
+ * backup. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only for an entire namespace.
  */
 export function backupStreamJobRules(namespace: string): NomadRules {
   return {
@@ -219,7 +237,7 @@ export function backupStreamJobRules(namespace: string): NomadRules {
   };
 }
 
-/** What the tasks of a service's job read besides their own `nomad/jobs/<job>`. */
+/** Returns read access to a service's catalog and tuning variables. Nomad itself grants `nomad/jobs/<job>`. */
 export function variableReaderRules(namespace: string, service: AppService): NomadRules {
   return { namespace: { [namespace]: { variables: paths(variablesFor(service), ["read"]) } } };
 }
@@ -228,8 +246,10 @@ function volumes(): NonNullable<NomadRules["host_volume"]> {
   return Object.fromEntries(VOLUME_JOBS.map((job) => [hostVolume(job), { capabilities: ["mount-readwrite"] }]));
 }
 
+/** Block types that take a label in Nomad's policy HCL. */
 const LABELLED: ReadonlySet<string> = new Set(["namespace", "host_volume", "path"]);
 
+/** Renders Nomad ACL rules as HCL. */
 export function nomadPolicyText(rules: NomadRules): string {
   return policyText(rules, LABELLED);
 }

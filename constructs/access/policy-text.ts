@@ -1,8 +1,7 @@
 /**
- * Policies as text, the way Nomad, Consul and Vault document them. All three also
- * take JSON, but read it with a parser that cannot tell a label from a field when
- * an object has a single key: Nomad then takes the rules of a variable for those
- * of a namespace.
+ * Renders ACL policies as HCL for Nomad, Consul and Vault. All three also accept JSON, but their parser cannot
+ * distinguish a label from a field in an object with a single key: Nomad then misreads a variable's rules as a
+ * namespace's.
  */
 export type PolicyValue = string | readonly string[];
 export interface PolicyTree {
@@ -10,8 +9,8 @@ export interface PolicyTree {
 }
 
 /**
- * HCL with sorted keys.
- * @param labelled block types that carry a label: `path` makes { path: { a: {…} } } into `path "a" {…}`
+ * Renders a policy as HCL with sorted keys.
+ * @param labelled block types that take a label: with `path`, { path: { a: {…} } } becomes `path "a" {…}`
  */
 export function policyText(tree: PolicyTree, labelled: ReadonlySet<string>): string {
   return `${lines(tree, labelled).join("\n")}\n`;

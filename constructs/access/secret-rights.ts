@@ -1,24 +1,32 @@
-/** Which Nomad variables hold secrets in an environment without Vault, and which of them a migration reads. */
+/** Paths of the Nomad variables that hold secrets in an environment without Vault. */
 import { ALERT_FIELDS, SECRETS, secretVariable } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
 const HISTORY = "secret-history";
 
-/** Matches every saved version. No job reads them. */
+/** Glob that matches the saved previous versions of all secrets. No job reads them. */
 export const SECRET_HISTORY = `${HISTORY}/*`;
 
-/** Holds a path's fields as they were before a value was replaced. @param version the variable's ModifyIndex then */
+/**
+ * Returns the path of the variable that stores a previous version of a secret.
+ * @param version the secret variable's ModifyIndex before its value was replaced
+ */
 export function secretHistoryVariable(path: string, version: number): string {
   return `${HISTORY}/${path}/${version}`;
 }
 
-/** The variables that hold these fields. @default all */
+/**
+ * Returns the paths of the Nomad variables that hold the given secret fields, or all secrets if `fields` is omitted.
+ */
 export function secretVariables(fields?: readonly string[]): string[] {
   const secrets = SECRETS.filter(({ field }) => fields?.includes(field) ?? true);
   return [...new Set(secrets.map(({ path }) => secretVariable(path)))];
 }
 
-/** The data move and the cutover call the API, import into Convex, announce the freeze, and may copy a database. */
+/**
+ * Returns the secret variables that the data move and the cutover read: the credentials to call the API, import into
+ * Convex, announce the freeze and, optionally, copy a database. Returns none if the environment uses Vault.
+ */
 export function migrationSecretVariables({ vault, dataMove }: Environment): string[] {
   if (vault) return [];
   const database = dataMove.timescale ? ["TIMESCALE_URL"] : [];

@@ -1,4 +1,4 @@
-/** The Consul tokens that each node's agents run with. */
+/** Creates the Consul ACL tokens for each node's Consul and Nomad agents. */
 import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken } from "@cdktf/provider-consul/lib/acl-token";
 import { DataConsulAclTokenSecretId } from "@cdktf/provider-consul/lib/data-consul-acl-token-secret-id";
@@ -15,21 +15,27 @@ import {
 export interface ConsulAgentTokensProps {
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
-  /** Consul node name of the witness, whose Nomad agent is a server only. */
+  /** Consul node name of the witness, which runs a Nomad server but no client. */
   readonly witness: string;
-  /** Nodes whose Consul agent is the operator's and keeps its own tokens. @default none */
+  /** Nodes with a pre-existing Consul agent, which keeps its own tokens. @default none */
   readonly existingAgents?: readonly string[];
-  /** Set when the Nomad agents also run the operator's jobs, outside the platform's namespace. @default they do not */
+  /**
+   * Set in an adopted cluster, whose Nomad agents also run jobs outside the platform's `namespace`. @default not
+   * adopted
+   */
   readonly adopted?: { readonly namespace: string };
 }
 
-/** Secret ids of one node, each for one setting; an existing Consul agent has neither `agent` nor `dns`. They are in the state of this stack. */
+/**
+ * Secret IDs of one node's tokens, which are stored in this stack's Terraform state. A node with a pre-existing Consul
+ * agent has neither `agent` nor `dns`.
+ */
 export interface NodeTokens {
-  /** `acl.tokens.agent` of the Consul agent. Never its `default`: that would lend it to requests without a token. */
+  /** The Consul agent's `acl.tokens.agent`. Never use it as `default`, which applies to requests without a token. */
   readonly agent?: string;
-  /** `acl.tokens.dns` of the Consul agent: what it answers DNS with. */
+  /** The Consul agent's `acl.tokens.dns`, which authorizes DNS queries. */
   readonly dns?: string;
-  /** `consul.token` of the Nomad agent. */
+  /** The Nomad agent's `consul.token`. */
   readonly nomad: string;
 }
 
@@ -66,8 +72,8 @@ export class ConsulAgentTokens extends Construct {
   }
 
   /**
-   * The tokens of a node.
-   * @throws Error when there is no such node
+   * Returns a node's tokens.
+   * @throws Error if the node is unknown
    */
   tokensFor(node: string): NodeTokens {
     const tokens = this.tokens.get(node);
@@ -80,14 +86,14 @@ export class ConsulAgentTokens extends Construct {
 
   private token(node: string, holder: keyof NodeTokens, rules: ConsulRules): string {
     const description = `${HOLDERS[holder]} on ${node}`;
-    // Node names are unique in a Consul datacenter, so these names are too.
+    // Node names are unique in a Consul datacenter, so the policy names are unique too.
     const policy = new AclPolicy(this, `${node}-${holder}-policy`, {
-      // Consul allows dots in a node's name, but not in a policy's.
+      // Consul allows dots in node names, but not in policy names.
       name: `${node.replaceAll(".", "_")}-${holder}`,
       description,
       rules: consulPolicyText(rules),
     });
-    // A token that is replaced goes when the node has the new one: a plain replacement would leave its agents without in between.
+    // Keep a replaced token until the node has the new one. Otherwise its agents would have no valid token in between.
     const token = new AclToken(this, `${node}-${holder}-token`, {
       description,
       policies: [policy.name],

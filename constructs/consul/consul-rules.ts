@@ -1,7 +1,6 @@
 /**
- * What each holder may do in Consul, as data: exact names wherever a name is
- * known. The lease key is written by the worker and by the one legacy token; a
- * test walks every policy and proves it.
+ * Consul ACL rules for each job, agent and operator. Rules use exact names instead of prefixes wherever the name is
+ * known. Only the worker and the legacy lease token may write the lease key; a test checks every policy for this.
  */
 import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
@@ -11,7 +10,7 @@ import { policyText } from "../access/policy-text";
 type Access = { readonly policy: "read" | "write" | "deny" };
 type Rules = Readonly<Record<string, Access>>;
 
-/** A Consul ACL policy; what no rule grants is denied where the default policy is deny. */
+/** A Consul ACL policy. With a default policy of deny, anything that it does not grant is denied. */
 export type ConsulRules = {
   readonly key?: Rules;
   readonly key_prefix?: Rules;
@@ -30,20 +29,20 @@ function each(names: readonly string[], access: Access): Rules {
   return Object.fromEntries(names.map((name) => [name, access]));
 }
 
-/** Jobs that register a service; the others ask Consul for nothing and get no role, so they cannot log in at all. */
+/** Returns the jobs that register a Consul service. Other jobs get no role, so they cannot log in to Consul. */
 export function jobsOfConsul(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => servicesOf(job).length > 0);
 }
 
-/** What decides a job's rights besides its name. */
+/** Environment settings that affect a job's Consul rules. */
 export interface JobRulesOptions {
-  /** Nodes on which a session of the lease may be made: those that the worker runs on. */
+  /** Nodes on which a lease session may be created: those that can run the worker. */
   readonly leaseNodes: readonly string[];
-  /** A guardian that acts moves owner and traffic; one that advises reads them. */
+  /** In `act` mode the guardian may write the worker-owner and traffic keys. In `advise` mode it only reads them. */
   readonly guardianMode: "advise" | "act";
 }
 
-/** A job: registers its own services, and reads or writes the keys that are its business. */
+/** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
 export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, claims } = kvPaths(namespace);
   const service = each(servicesOf(job), WRITE);
@@ -58,12 +57,12 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         key: {
           ...each([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...each([workerLease, claims], READ),
-          // In both modes: it completes a halt that was ordered while Consul was down.
+          // Writable in both modes: the guardian completes a trading halt that was requested while Consul was down.
           [tradingHalt]: WRITE,
         },
       };
     case JOBS.metrics:
-      // For its metrics.
+      // Prometheus needs agent read access to scrape the Consul agent's metrics.
       return { service, agent: each(leaseNodes, READ) };
     default:
       return { service };
@@ -71,15 +70,18 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
 }
 
 /**
- * The legacy worker's wrapper: the same lease, from outside Nomad.
- * @param leaseNodes nodes on which its session may be made
+ * Returns the rules for the legacy worker's wrapper, which takes the worker lease from outside Nomad.
+ * @param leaseNodes nodes on which its session may be created
  */
 export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease } = kvPaths(namespace);
   return { key: { [workerOwner]: READ, [workerLease]: WRITE }, session: each(leaseNodes, WRITE) };
 }
 
-/** Who runs a cutover: moves owner, traffic and sections, halts trading, and records the evidence. Sees the lease and its session, never takes it. */
+/**
+ * Returns the cutover operator's rules: write the cutover switches, the trading halt and the gate evidence. The worker
+ * lease and its session are read-only.
+ */
 export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);
   return {
@@ -91,28 +93,28 @@ export function cutoverOperatorRules(namespace: string, nodes: readonly string[]
   };
 }
 
-/** A node's Consul agent: writes its own node, and reads services to compare its own with the catalog's. */
+/** Returns a Consul agent's rules: write its own node, and read services to sync its local state with the catalog. */
 export function consulAgentRules(node: string): ConsulRules {
   return { node: { [node]: WRITE }, service_prefix: { "": READ } };
 }
 
 /**
- * What a node's agent answers DNS with. A query carries no token, so every name
- * that anybody on the node may resolve has to be readable here, other projects'
- * included. It is a token of its own, for DNS alone: as the agent's default token
- * it would lend its rights to every HTTP request that brings none.
+ * Returns the rules of an agent's DNS token. DNS queries carry no token, so these rules must cover every name that is
+ * resolved on the node, including other projects' names. The token is separate from the agent's default token, which
+ * would also apply to every unauthenticated HTTP request.
  */
 export function dnsRules(): ConsulRules {
   return { node_prefix: { "": READ }, service_prefix: { "": READ } };
 }
 
 /**
- * A node's Nomad agent: asks its own Consul agent, and registers itself. A client
- * also writes the platform's services: allocations register with their own
- * identity, but Nomad deregisters with the agent's token (Consul refuses it with
- * read alone), and a service that stays would be sent traffic. Without
- * `acl = "write"`: with workload identity Nomad derives no tokens. Without the
- * other nodes: servers join by address.
+ * Returns a Nomad agent's rules: query the local Consul agent and register itself.
+ *
+ * A client also needs write access to the platform's services. Allocations register with their own identity, but Nomad
+ * deregisters them with the agent's token, and a stale registration would keep receiving traffic.
+ *
+ * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. Nor is access to other
+ * nodes, because servers join by address.
  */
 export function nomadAgentRules(node: string, runsAllocations: boolean): ConsulRules {
   return {
@@ -125,12 +127,17 @@ export function nomadAgentRules(node: string, runsAllocations: boolean): ConsulR
   };
 }
 
-/** In an adopted cluster, jobs that were registered without an identity use the agent's token for their services and templates. */
+/**
+ * Returns a Nomad agent's rules in an adopted cluster. They are broader, because jobs that were registered without a
+ * workload identity use the agent's token for their services and templates.
+ */
 export function adoptedNomadAgentRules(node: string, namespace: string): ConsulRules {
   return { ...foreignTaskRules(namespace), agent: { [node]: READ }, service_prefix: { "": WRITE } };
 }
 
-/** A task of a foreign job: its templates read the catalog, and every key but the platform's. */
+/**
+ * Returns the rules for tasks outside the platform's namespace: read the catalog, and all keys except the platform's.
+ */
 export function foreignTaskRules(namespace: string): ConsulRules {
   return {
     node_prefix: { "": READ },
@@ -139,7 +146,7 @@ export function foreignTaskRules(namespace: string): ConsulRules {
   };
 }
 
-/** Every rule of Consul's that is used here carries a name. */
+/** Block types that take a label in Consul's policy HCL: all that the platform uses. */
 const LABELLED: ReadonlySet<string> = new Set([
   "key",
   "key_prefix",
@@ -151,6 +158,7 @@ const LABELLED: ReadonlySet<string> = new Set([
   "session",
 ] satisfies (keyof ConsulRules)[]);
 
+/** Renders Consul ACL rules as HCL. */
 export function consulPolicyText(rules: ConsulRules): string {
   return policyText(rules, LABELLED);
 }

@@ -1,7 +1,6 @@
 /**
- * Consul for Nomad workloads: a login for workload identities, and for each job
- * that has a part in Consul one role with exactly what it registers and reads. As `nomad setup consul` does
- * it, but bound to a job instead of to a whole namespace.
+ * Configures Consul for Nomad workload identities: a JWT auth method, and one least-privilege role for each job that
+ * uses Consul. This resembles `nomad setup consul`, but binds each role to one job instead of an entire namespace.
  */
 import { AclAuthMethod } from "@cdktf/provider-consul/lib/acl-auth-method";
 import { Fn, type ITerraformDependable } from "cdktf";
@@ -11,26 +10,29 @@ import { jobRules, jobsOfConsul } from "./consul-rules";
 import { WorkloadRole } from "./workload-role";
 
 export interface ConsulWorkloadsProps {
-  /** Nomad namespace of the jobs, and folder of the cutover's keys. */
+  /** Nomad namespace of the jobs. It is also the KV prefix of the cutover's keys. */
   readonly namespace: string;
-  /** DNS domain of Consul, for the default of `jwksUrl`. */
+  /** Consul's DNS domain, used in the default `jwksUrl`. */
   readonly domain: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
-  /** Whether the cutover's guardian may move owner and traffic. */
+  /** In `act` mode the guardian may write the worker-owner and traffic keys. */
   readonly guardianMode: "advise" | "act";
-  /** Refuse to destroy the login: with it go the tokens of every running allocation. */
+  /** Sets `prevent_destroy` on the auth method. Destroying it revokes the tokens of all running allocations. */
   readonly protect: boolean;
-  /** PEM of the authority that signed the certificates of Nomad's API. @default the system's authorities */
+  /** PEM of the CA that signed Nomad's API certificates. @default the system's trusted CAs */
   readonly jwksCaPem?: string;
-  /** Where Consul fetches Nomad's signing keys. Fetched when the auth method is written, so Nomad must answer then. @default the name of every healthy Nomad server */
+  /**
+   * URL of Nomad's signing keys (JWKS). Consul fetches it when the auth method is written, so Nomad must be up by then.
+   * @default the Consul DNS name of the healthy Nomad servers
+   */
   readonly jwksUrl?: string;
-  /** What must be there before: Nomad's servers. @default none */
+  /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
 export class ConsulWorkloads extends Construct {
-  /** For the roles of further jobs. */
+  /** The JWT auth method, exposed so that other constructs can add binding rules. */
   readonly authMethod: AclAuthMethod;
 
   constructor(scope: Construct, id: string, props: ConsulWorkloadsProps) {
@@ -43,7 +45,8 @@ export class ConsulWorkloads extends Construct {
       displayName: consulAuthMethod(namespace),
       description: "Workload identities of Nomad",
       tokenLocality: "local",
-      // No max_token_ttl: Nomad logs in once per allocation and never renews, so an end would deregister what still runs.
+      // No max_token_ttl: Nomad logs in once per allocation and never renews the token, so an expiry would deregister
+      // running services.
       configJson: Fn.jsonencode({
         JWKSURL: props.jwksUrl ?? nomadJwksUrl(props.domain),
         ...(props.jwksCaPem === undefined ? {} : { JWKSCACert: props.jwksCaPem }),

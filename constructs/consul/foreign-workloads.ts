@@ -1,6 +1,6 @@
 /**
- * Consul logins for the operator's jobs in an adopted cluster. Nomad gives a job identities when it is next
- * registered, and its allocations fail unless a binding rule matches them.
+ * Consul binding rules for the jobs of an adopted cluster that the platform does not manage. Nomad adds workload
+ * identities to a job when it is next registered, and its allocations then fail unless a binding rule matches them.
  */
 import { AclBindingRule } from "@cdktf/provider-consul/lib/acl-binding-rule";
 import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
@@ -12,7 +12,7 @@ import { consulPolicyText, foreignTaskRules } from "./consul-rules";
 export interface ForeignWorkloadsProps {
   /** Name of the auth method that jobs log in with. */
   readonly authMethod: string;
-  /** The platform's namespace; jobs in any other are foreign. */
+  /** The platform's namespace. Jobs in any other namespace are foreign. */
   readonly namespace: string;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The one token with which the hand-started worker holds the lease, so the
- * hand-over excludes the other side by itself. It goes when legacy is retired:
- * from then on nothing outside Nomad can hold the lease.
+ * Creates the Consul token with which the legacy worker holds the worker lease, so that it and the Nomad worker never
+ * run at the same time. The token is destroyed when legacy is retired; after that, nothing outside Nomad can hold the
+ * lease.
  */
 import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken } from "@cdktf/provider-consul/lib/acl-token";
@@ -11,16 +11,16 @@ import { consulPolicy } from "../../contracts/identity";
 import { legacyLeaseRules, consulPolicyText } from "./consul-rules";
 
 export interface LegacyLeaseProps {
-  /** Folder of the cutover's keys: the Nomad namespace. */
+  /** The Nomad namespace, which is the KV prefix of the cutover's keys. */
   readonly namespace: string;
-  /** Consul node names on which the lease's session may be made. */
+  /** Consul nodes on which the lease's session may be created. */
   readonly leaseNodes: readonly string[];
-  /** Legacy is gone for good: no policy and no token. */
+  /** Whether the legacy host is permanently retired. If so, no policy or token is created. */
   readonly retired: boolean;
 }
 
 export class LegacyLease extends Construct {
-  /** Secret id for the legacy worker's wrapper; undefined once legacy is retired. */
+  /** Token secret ID for the legacy worker's wrapper. Undefined once legacy is retired. */
   readonly secretId: string | undefined;
 
   constructor(scope: Construct, id: string, props: LegacyLeaseProps) {

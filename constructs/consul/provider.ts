@@ -1,4 +1,4 @@
-/** The consul provider. The environment file names its address; the token is CONSUL_HTTP_TOKEN of the Terraform run. */
+/** Configures the Consul provider with the environment's address. The token comes from CONSUL_HTTP_TOKEN. */
 import { ConsulProvider } from "@cdktf/provider-consul/lib/provider";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";

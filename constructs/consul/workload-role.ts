@@ -1,4 +1,4 @@
-/** One job's identity in Consul: a policy, a role that has it, and the rule that gives the role to the job. */
+/** Creates one job's Consul policy, a role with that policy, and the binding rule that assigns the role to the job. */
 import { AclBindingRule } from "@cdktf/provider-consul/lib/acl-binding-rule";
 import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclRole } from "@cdktf/provider-consul/lib/acl-role";
@@ -30,7 +30,7 @@ export class WorkloadRole extends Construct {
     new AclBindingRule(this, "binding", {
       authMethod: props.authMethod,
       description,
-      // One rule for both kinds of identity, task and service: both carry the claims it asks for.
+      // One binding rule covers both task and service identities, because both carry these claims.
       selector: `value.nomad_namespace == "${props.namespace}" and value.nomad_job_id == "${props.job}"`,
       bindType: "role",
       bindName: role.name,

@@ -1,4 +1,4 @@
-/** What the cutover's gates recorded, as Terraform reads it: one Consul key a gate. */
+/** Reads the verdicts of the cutover's gates into Terraform. Each gate records its verdict in one Consul key. */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import type { TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
@@ -14,13 +14,16 @@ export class Evidence extends Construct {
   constructor(scope: Construct, id: string, props: { readonly namespace: string }) {
     super(scope, id);
     const folder = kvPaths(props.namespace).evidence;
-    // An absent key reads as "none": nothing was proven yet, which is no error.
+    // A missing key is not an error: it reads as "none", meaning that the gate has no verdict yet.
     this.keys = new DataConsulKeys(this, "gates", {
       key: EVIDENCE_GATES.map((gate) => ({ name: gate, path: `${folder}/${gate}`, default: "none" })),
     });
   }
 
-  /** A precondition that holds when the gate's last verdict is `pass`. */
+  /**
+   * Returns a Terraform precondition that requires the gate's latest verdict to be `pass`.
+   * @param what the guarded change, for the error message
+   */
   requires(gate: EvidenceGate, what: string): NonNullable<TerraformResourceLifecycle["precondition"]> {
     return [
       {

@@ -1,19 +1,18 @@
-/** The keys that say who owns the worker, where traffic goes and whether the sections are open. */
+/** The cutover switches: Consul keys that select the worker's owner, the traffic target, and section availability. */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import { Keys } from "@cdktf/provider-consul/lib/keys";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 
-/** Until the cutover says otherwise, everything is as it was before Nomad. */
+/** Initial switch values. They leave legacy in charge until the cutover changes them. */
 const INITIAL = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
 
 /**
- * Created with initial values and ignored afterwards: run time changes them by
- * check-and-set, so no apply ever undoes a roll-back. A key that exists already
- * (the state was lost, say) is taken over with the value that it has.
+ * Creates the switch keys and then ignores their values. They are changed at run time with check-and-set, so an apply
+ * never undoes a rollback. A key that already exists (for example after the state was lost) keeps its value.
  */
 export class CutoverSwitches extends Construct {
-  /** For dependsOn. */
+  /** The resource that creates the keys, for use in `dependsOn`. */
   readonly keys: Keys;
 
   constructor(scope: Construct, id: string, props: { readonly namespace: string; readonly protect: boolean }) {

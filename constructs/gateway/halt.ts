@@ -1,13 +1,16 @@
-/** The gateway's layer of a trading halt: it refuses the requests that can open a position, and counts those in flight. */
+/** HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight. */
 import { API_WRITES } from "../../contracts/http-writes";
 import { AGENT_CONFIG_PATH, HALTED_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
 
 const ORDER_COUNTER = "orders_in_flight";
 
-/** One counter for all ports. HAProxy decrements it when a request ends. */
+/** HAProxy stick table that counts in-flight order requests across all ports. It is decremented when a request ends. */
 export const ORDER_COUNTER_SECTION = `backend ${ORDER_COUNTER}\n  stick-table type integer size 10 store conn_cur`;
 
-/** Matching the last segment also covers the frontend's proxy prefix, repeated slashes and any parameter value. */
+/**
+ * Last path segments of the routes that can open a position. Matching only the last segment also covers the frontend's
+ * proxy prefix, repeated slashes and any path parameter.
+ */
 const OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opensPosition).map(({ path }) =>
   path.split("/").at(-1),
 );
@@ -18,9 +21,10 @@ function refuse(message: string, condition: string): string {
 }
 
 /**
- * Rules for the API's and the frontend's port. Bun, Hono and Next.js each decode and normalize a path, so no list of
- * spellings is complete. During a halt, a write must therefore have a path that none of them changes.
- * @param switchesMap file that holds the `trading` switch
+ * Returns the trading halt rules for the API and frontend ports. Bun, Hono and Next.js each decode and normalize paths,
+ * so no blocklist of spellings is complete. During a halt, a write must therefore have a path that none of them would
+ * change.
+ * @param switchesMap path of the map file that holds the `trading` switch
  */
 export function haltRules(switchesMap: string): string[] {
   const state = `{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(${ORDER_COUNTER})]}`;

@@ -1,4 +1,4 @@
-/** The gateway: the app's fixed names and ports, on every app node. */
+/** The gateway job: HAProxy on every app node, which gives the app's services stable names and ports. */
 import { LONGEST_CALL } from "../../contracts/http";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { DEFAULT_PORTS, JOBS, serviceName, type GatewayService } from "../../contracts/services";
@@ -18,7 +18,7 @@ import { Probe, type JobSpec } from "../nomad/spec";
 import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
 import { GATEWAY_SCRIPT, switchesTemplate } from "./switches";
 
-/** HAProxy itself stops after the longest call; ten seconds more, so it is never killed while it drains. */
+/** The gateway's kill timeout: ten seconds above HAProxy's own hard stop, so that it is never killed while draining. */
 const DRAIN = LONGEST_CALL.plus(Duration.seconds(10));
 
 export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
@@ -46,7 +46,8 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
         check: Probe.fromHttpGet(GATEWAY_HEALTH_PATH, { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
       })),
       nodes: env.nodes.length,
-      // A gateway that drains holds its ports: stopped after every gap in the network, it would be away as long as the longest call.
+      // Keep the gateway running through a network partition. A draining gateway holds its ports, so a restart could
+      // make it unavailable for as long as the longest request.
       disconnect: STAYS_WHERE_IT_IS,
       restart: RESTART_FOR_EVER,
       update: updatePolicy(env),
@@ -61,12 +62,12 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           templates: [
             { data: haproxyConfig(env), destination: "local/haproxy.cfg" },
             { data: GATEWAY_SCRIPT, destination: "local/gateway.sh" },
-            // Nothing acts on a change of it: the script looks at it.
+            // A change needs no restart or signal: gateway.sh polls this file.
             { data: switchesTemplate(env.nomad.namespace), destination: "local/switches.map", atOnce: true },
           ],
           readsConsul: true,
           resources: env.resources.gateway,
-          // SIGUSR1 stops accepting and lets calls in flight finish.
+          // On SIGUSR1, HAProxy stops accepting connections and lets in-flight requests finish.
           killSignal: "SIGUSR1",
           killTimeout: DRAIN,
           dnsServer: NODE_TAILNET_ADDRESS,

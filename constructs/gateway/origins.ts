@@ -1,8 +1,13 @@
-/** Keeps web pages of other origins from using the app through a visitor's browser (docs/guides/security.md). */
+/**
+ * HAProxy rules that stop pages on other origins from using the app through a visitor's browser
+ * (docs/guides/security.md).
+ */
 import { serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
-/** The origins of the app's dashboard: every name that the environment gives the frontend, and `gateway.allowedOrigins`. */
+/**
+ * Returns the origins that may send writes: every frontend address in the environment, plus `gateway.allowedOrigins`.
+ */
 export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environment): string[] {
   const consulNames = (name: string): string[] => [
     `${name}.${consul.domain}`,
@@ -12,7 +17,7 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
     ...consulNames(`${serviceName("frontend")}.service`),
     ...nodes.flatMap(({ name, tailnetName, tailnetAddress }) => [
       tailnetName,
-      // MagicDNS also resolves the first label alone.
+      // MagicDNS also resolves the short host name.
       tailnetName.split(".")[0],
       tailnetAddress,
       name,
@@ -34,8 +39,8 @@ const REFUSAL = JSON.stringify({
 });
 
 /**
- * Rules for every port. Origin is compared with a list and not with Host, which DNS rebinding makes equal.
- * A request without Origin is no browser's write, and passes unchanged.
+ * Returns the origin rules for every gateway port. The Origin header is compared with an allowlist instead of Host,
+ * because DNS rebinding can make the two match. A request without Origin is not a browser write, and passes unchanged.
  */
 export function originRules(env: Environment): string[] {
   return [
@@ -49,5 +54,5 @@ export function originRules(env: Environment): string[] {
   ];
 }
 
-/** A foreign page could otherwise hide the dashboard in a frame, and have its visitor click the buttons. */
+/** Prevents clickjacking: forbids pages on other origins from embedding the app in a frame. */
 export const FRAME_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;

@@ -1,10 +1,16 @@
-/** How the traffic, section and trading switches reach HAProxy: Consul KV, a map file, the admin socket. */
+/**
+ * Propagates the traffic, section and trading switches from Consul KV to a map file, and from there to HAProxy's admin
+ * socket.
+ */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import { RESUMED_PREFIX } from "../../runtime/guardian/halt-record.mjs";
 import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 
-/** The map file as a template. Without a key: legacy serves, sections are closed, trading is not halted. */
+/**
+ * Returns the Nomad template of the switches map file. If keys are missing, traffic goes to legacy, sections are
+ * closed, and trading is not halted.
+ */
 export function switchesTemplate(namespace: string): string {
   const { traffic, sections, tradingHalt } = kvPaths(namespace);
   const notHalted = JSON.stringify(`^($|[{]${RESUMED_PREFIX.slice(1)})`);
@@ -16,21 +22,16 @@ export function switchesTemplate(namespace: string): string {
   ].join("\n");
 }
 
-/** Longest time between a change of the map file and HAProxy acting on it: the script looks at the file five times a second. */
+/** Maximum delay until HAProxy applies a change of the map file, which gateway.sh polls five times a second. */
 export const SWITCH_SKEW = Duration.seconds(1);
 
-/** Looks in a row that may fail before HAProxy is restarted: it reads the map file when it starts, so no node keeps an old switch for longer. */
+/**
+ * Number of consecutive failed attempts to apply the switches before HAProxy is restarted. HAProxy reads the map file
+ * at startup, so this limits how long a node can keep a stale switch.
+ */
 export const LOOKS_BEFORE_RESTART = 10;
 
-/**
- * The gateway's main process: runs HAProxy, and makes its switches equal to the map file
- * when that changes, and every second. Nothing is lost when one attempt fails, which a script run once per
- * change could not promise. A reload of HAProxy would do it too, but failed 3 to 16
- * requests in each measured run; the admin socket fails none.
- *
- * SIGUSR1 drains: HAProxy stops accepting, and the script ends when it has. SIGTERM and
- * SIGINT end at once. The script's exit status is HAProxy's.
- */
+/** The gateway's main process, which runs HAProxy and keeps its switches in sync with the map file. */
 export const GATEWAY_SCRIPT = `#!/bin/bash
 set -uo pipefail
 child=""

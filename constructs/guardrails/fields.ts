@@ -1,8 +1,7 @@
 /**
- * Which fields a job may have: those that constructs/nomad/render.ts writes. Nomad
- * drops a field that it does not know without a word, and knows many that would open a
- * way round the other rules (the host's network, bind mounts, capabilities, services
- * of a task). To let a field in, add it here, and a rule for what it may hold.
+ * The allowlist of job fields: those that constructs/nomad/render.ts writes. Nomad silently drops unknown fields, and
+ * supports many that would bypass the other rules (host networking, bind mounts, capabilities, task-level services). To
+ * allow a field, add it here together with a rule for its values.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
 import { groups, type JobRule, type ReadJob } from "./rule";
@@ -11,10 +10,10 @@ type Shape =
   | "text"
   | "number"
   | "boolean"
-  /** One of these texts. */
+  /** One of the listed strings. */
   | { readonly oneOf: readonly string[] }
   | { readonly listOf: Shape }
-  /** Any names, each with a value of this shape. */
+  /** An object with arbitrary keys, whose values have this shape. */
   | { readonly mapOf: Shape }
   | { readonly fields: Readonly<Record<string, Shape>> };
 
@@ -115,6 +114,7 @@ const GROUP = fields({
   Tasks: listOf(TASK),
 });
 
+/** Every field that a job may have, with its type. */
 export const JOB_FIELDS: Shape = fields({
   ID: "text",
   Name: "text",
@@ -135,10 +135,13 @@ export const JOB_FIELDS: Shape = fields({
   TaskGroups: listOf(GROUP),
 });
 
-/** A value that is not of the shape that it must have: the other rules could not read it. */
+/** Thrown when a job field has the wrong type, which prevents the other rules from checking the job. */
 export class Misshapen extends Error {}
 
-/** Fields that the table does not have, and values that it does not admit. */
+/**
+ * Returns a violation for each field or enumerated value that `shape` does not allow.
+ * @throws Misshapen if a value has the wrong type
+ */
 function unknown(shape: Shape, value: unknown, where: string): string[] {
   const wrong = (expected: string): Misshapen =>
     new Misshapen(

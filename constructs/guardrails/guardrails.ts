@@ -1,4 +1,6 @@
-/** The guardrails as an Aspect: every resource of a stack is checked, and a breach fails synth. */
+/**
+ * Applies the guardrails as a cdktf Aspect. Every resource in a stack is checked, and any violation fails the synth.
+ */
 import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
 import { catalogErrors, type MarketCatalog } from "../../contracts/markets";
@@ -12,13 +14,13 @@ import { secretStoreViolations, type StoreBlock } from "./secret-store";
 import { detectSecrets } from "./secrets";
 
 export interface GuardrailsProps {
-  /** Resources that hold data or must stay single need prevent_destroy. */
+  /** Whether resources that hold data or must be singletons need `prevent_destroy`. */
   readonly protect: boolean;
-  /** BINGX_MARKET_DATA_PAIRS is deliberately not the union of both sections. */
+  /** Whether BINGX_MARKET_DATA_PAIRS deliberately differs from the union of the gold and crypto pairs. */
   readonly pairsOverridden: boolean;
 }
 
-/** A resource as it will be written, overrides and all. */
+/** A resource's synthesized arguments, including overrides. */
 interface Block extends StoreBlock {
   readonly jobspec?: unknown;
   readonly detach?: unknown;
@@ -33,9 +35,9 @@ export class Guardrails implements IAspect {
   constructor(private readonly props: GuardrailsProps) {}
 
   /**
-   * Puts the guardrails on a stack, or on every stack of an app. cdktf ignores Aspects of
-   * an app, so each stack that the app has now gets this one. When all stacks are
-   * synthesized, the app checks the constructs that this Aspect has not visited.
+   * Adds the guardrails to a stack, or to every stack of an app. cdktf ignores Aspects on an app, so the Aspect is
+   * added to each existing stack. An app-level validation then checks the constructs that it did not visit, such as
+   * later stacks.
    */
   static on(scope: App | TerraformStack, props: GuardrailsProps): void {
     const guardrails = new Guardrails(props);
@@ -53,7 +55,7 @@ export class Guardrails implements IAspect {
 
   visit(node: IConstruct): void {
     this.visited.add(node);
-    // Not now but when the stack is validated: another Aspect may still change the resource.
+    // Defer the check until validation, because another Aspect may still change the resource.
     if (isBlock(node)) node.node.addValidation({ validate: () => this.violations(node) });
   }
 
@@ -111,7 +113,7 @@ function isBlock(node: IConstruct): node is TerraformResource | TerraformDataSou
   return TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node);
 }
 
-/** Undefined when the resource is only moved, and written elsewhere. */
+/** Returns a resource's synthesized arguments, or undefined if it was moved and is written elsewhere. */
 function blockOf(node: TerraformResource | TerraformDataSource): Block | undefined {
   const { resource, data } = node.toTerraform() as Partial<
     Record<"resource" | "data", Record<string, Record<string, Block>>>
@@ -120,7 +122,7 @@ function blockOf(node: TerraformResource | TerraformDataSource): Block | undefin
   return types && Object.values(Object.values(types)[0])[0];
 }
 
-/** The job inside a jobspec, or undefined when it is not JSON of one. */
+/** Parses the `jobspec` of a nomad_job resource. Returns undefined if it is not a JSON job. */
 export function parseJob(jobspec: unknown): ReadJob | undefined {
   try {
     const job = JSON.parse(unescapeTemplates(String(jobspec))) as ReadJob;
@@ -133,7 +135,7 @@ export function parseJob(jobspec: unknown): ReadJob | undefined {
 function waitsForHealth(job: ReadJob, block: Block): string[] {
   // A batch job has no deployment to wait for.
   if (isBatch(job)) return [];
-  // A progress deadline of 0 is none: then the time for an allocation to become healthy ends it.
+  // A progress deadline of 0 is disabled, in which case the healthy deadline ends the deployment.
   const longest = Math.max(
     0,
     ...(job.TaskGroups ?? []).flatMap(({ Update }) => [Update?.ProgressDeadline ?? 0, Update?.HealthyDeadline ?? 0]),
@@ -166,7 +168,10 @@ function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
   return messages.map((message) => `[one-catalog] ${MARKET_VARIABLE}: ${message}`);
 }
 
-/** Finds what looks like a secret in a synthesized stack. It searches the written text, so no construct can hide one. */
+/**
+ * Returns a violation for each kind of secret in a synthesized stack. It scans the final text, so no construct can
+ * bypass it.
+ */
 export function secretsInSynthesized(stackId: string, text: string): string[] {
   return detectSecrets(text).map(
     (what) =>
@@ -174,7 +179,7 @@ export function secretsInSynthesized(stackId: string, text: string): string[] {
   );
 }
 
-/** The rules that look at resources instead of jobs, with the defects that their tests plant. */
+/** The rules that check Terraform resources instead of jobs, each with the defects that its test plants. */
 export const RESOURCE_RULES: readonly {
   readonly id: string;
   readonly rule: string;

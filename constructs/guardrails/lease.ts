@@ -1,4 +1,4 @@
-/** The worker runs under the lease only. This rule finds what would break the lease's safety in any rendered job. */
+/** The guardrail that the worker runs only under the lease program, with settings that keep the lease safe. */
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import {
@@ -16,7 +16,7 @@ import { tasks, type JobRule, type ReadJob, type ReadTask } from "./rule";
 
 const FIX = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
 
-/** Settings as they were read: any field may be missing. */
+/** The lease settings as parsed from a job, before validation. Any field may be missing. */
 interface ReadSettings {
   readonly owner?: unknown;
   readonly keys?: { readonly owner?: unknown; readonly lease?: unknown };
@@ -26,7 +26,7 @@ interface ReadSettings {
   readonly timing?: Readonly<Record<string, unknown>>;
 }
 
-/** Undefined when the file is missing or no JSON object. */
+/** Parses a task's lease settings. Returns undefined if the file is missing or is not a JSON object. */
 function settingsOf(task: ReadTask): ReadSettings | undefined {
   try {
     const read: unknown = JSON.parse(textAt(task, LEASE_SETTINGS_PATH) ?? "");
@@ -36,7 +36,10 @@ function settingsOf(task: ReadTask): ReadSettings | undefined {
   }
 }
 
-/** Text of the template delivered to a path. Undefined when there is none, or several of that name: which one is read would be chance. */
+/**
+ * Returns the text of the template rendered to `path`. Returns undefined if there is none, or if several templates have
+ * that file name, because one could overwrite another.
+ */
 function textAt(task: ReadTask, path: string): string | undefined {
   const name = path.split("/").at(-1)!;
   const [only, ...more] = (task.Templates ?? []).filter((template) => template.DestPath?.split("/").at(-1) === name);
@@ -59,7 +62,7 @@ function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
 const ms = (value: unknown): Duration | undefined =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? Duration.ms(value) : undefined;
 
-/** Checks the safety rules of environments/singleton with the numbers that the job really delivers. */
+/** Checks the timings that the job delivers against the lease safety constraints of environments/singleton. */
 function timingViolations(timing: NonNullable<ReadSettings["timing"]>, task: ReadTask): (string | false)[] {
   const names = ["ttlMs", "lockDelayMs", "requestTimeoutMs", "terminateAfterMs", "killAfterMs", "stopGraceMs"] as const;
   const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) => ms(timing[name]));

@@ -1,16 +1,16 @@
-/** Resources that a plan must not destroy unnoticed. */
+/** Resources that a plan must not destroy without warning. */
 import { JOBS } from "../../contracts/services";
 
 export interface ProtectedResource {
   /** Terraform resource type. */
   readonly type: string;
-  /** Nomad job id, for the type nomad_job. */
+  /** Nomad job ID, if the type is nomad_job. */
   readonly job?: string;
-  /** Construct path, where only some resources of the type are meant. */
+  /** Pattern for the construct path, if only some resources of the type are protected. */
   readonly path?: RegExp;
-  /** What its loss would mean. */
+  /** Consequence of destroying the resource, for use in messages. */
   readonly loss: string;
-  /** Terraform may replace it, and the plan's reader is told. @default false */
+  /** Allows Terraform to replace the resource. The plan then only reports the replacement. @default false */
   readonly madeAnew?: true;
 }
 
@@ -21,14 +21,17 @@ const PROTECTED_JOBS = {
   [JOBS.worker]: "create does not wait for destroy, so two workers would run",
 };
 
-/** A test finds each row in production's stacks, so a renamed construct cannot drop out of the table. */
+/**
+ * All protected resources. A test checks that each entry matches a resource in the production stacks, so renaming a
+ * construct cannot silently remove its protection.
+ */
 export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   ...Object.entries(PROTECTED_JOBS).map(([job, loss]) => ({ type: "nomad_job", job, loss })),
   { type: "nomad_namespace", loss: "every job and variable in it would be deleted" },
   { type: "vault_mount", loss: "every secret in it would be deleted" },
   { type: "vault_jwt_auth_backend", loss: "the Vault tokens of every running task would be revoked" },
   { type: "consul_acl_auth_method", loss: "the Consul tokens of every running allocation would be revoked" },
-  // Only the authority's key: those of the nodes and the witness can be replaced without harm.
+  // Only the CA's key is protected. The keys of the nodes and the witness can be replaced safely.
   {
     type: "tls_private_key",
     path: /\/ca-key(-\d+)?$/,
@@ -42,7 +45,7 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   {
     type: "vultr_instance",
     loss: "the cluster would lack its third voter until the replacement joins",
-    // A machine that never joined the tailnet is of no use, and its successor gets all its data.
+    // A witness that never joined the tailnet must be replaceable, and its replacement receives all of its data.
     madeAnew: true,
   },
   { type: "vultr_reserved_ip", loss: "the address on the exchange's API key allowlist would be released" },
@@ -50,8 +53,8 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
 ];
 
 /**
- * The row of the table that a resource falls under.
- * @param job Nomad job id, for a nomad_job
+ * Returns the entry of PROTECTED_RESOURCES that matches a resource, if any.
+ * @param job Nomad job ID, for a nomad_job
  */
 export function protectedResource(type: string, path: string, job?: string): ProtectedResource | undefined {
   return PROTECTED_RESOURCES.find(

@@ -1,16 +1,16 @@
-/** What a rule is, and how it looks into a job that anybody may have written. */
+/** The type of a guardrail rule, and functions for traversing a job that has not been validated yet. */
 import type { ApiJob } from "../nomad/api";
 
-/** A part of a job as it was read: of the known shape, but nothing need be there. */
+/** A deeply optional version of `T`, for parsed job JSON in which any field may be missing. */
 export type Read<T> = T extends readonly (infer E)[]
   ? readonly Read<E>[]
   : T extends object
     ? { readonly [K in keyof T]?: Read<T[K]> }
     : T;
 
-/** A job as it was read. */
+/** A job parsed from JSON, in which any field may be missing. */
 export interface ReadJob extends Omit<Read<ApiJob>, "Type"> {
-  /** Nomad takes `service` when it is left out. */
+  /** The job type. Nomad defaults to `service`. */
   readonly Type?: string;
 }
 export type ReadGroup = NonNullable<ReadJob["TaskGroups"]>[number];
@@ -18,21 +18,23 @@ export type ReadTask = NonNullable<ReadGroup["Tasks"]>[number];
 export type ReadTemplate = NonNullable<ReadTask["Templates"]>[number];
 
 export interface JobRule {
-  /** Name under which docs, tests and messages speak of it. */
+  /** Identifies the rule in docs, tests and messages. */
   readonly id: string;
   readonly rule: string;
-  /** The defects that its test plants, by name. */
+  /** Names of the defects that the rule's test plants. */
   readonly defects: readonly string[];
-  /** One sentence for each breach: what, why, how to fix. */
+  /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
   check(job: ReadJob): string[];
 }
 
-/** Work that starts at times and ends by itself, on one node or on each: no deployment, nobody who calls it. */
+/**
+ * Returns whether a job is of type batch or sysbatch. Such jobs run to completion, and have no deployment or callers.
+ */
 export const isBatch = (job: ReadJob): boolean => job.Type === "batch" || job.Type === "sysbatch";
 
 type Messages = readonly (string | false | undefined)[];
 
-/** What a check says of each group, with the group's name. */
+/** Runs `check` on each task group, and returns its messages prefixed with the group's name. */
 export function groups(job: ReadJob, check: (group: ReadGroup) => Messages): string[] {
   return (job.TaskGroups ?? []).flatMap((group) =>
     check(group)
@@ -41,14 +43,14 @@ export function groups(job: ReadJob, check: (group: ReadGroup) => Messages): str
   );
 }
 
-/** What a check says of each task, with the names of its group and itself. */
+/** Runs `check` on each task, and returns its messages prefixed with the group and task names. */
 export function tasks(job: ReadJob, check: (task: ReadTask) => Messages): string[] {
   return groups(job, (group) =>
     (group.Tasks ?? []).flatMap((task) => check(task).map((message) => message && `task ${task.Name}: ${message}`)),
   );
 }
 
-/** Every text below a value, the names of its fields too. */
+/** Returns all strings nested in a value, including object keys. */
 export function texts(value: unknown): string[] {
   const found: string[] = [];
   const visit = (part: unknown): void => {
@@ -60,7 +62,7 @@ export function texts(value: unknown): string[] {
   return found;
 }
 
-/** Names as environment keys are written, wherever they stand in a value: as a field, in an argument, in a script. */
+/** Returns all words in a value that look like environment variable names, whether in keys, arguments or scripts. */
 export function keysNamedIn(value: unknown): ReadonlySet<string> {
   return new Set(
     texts(value)

@@ -1,4 +1,4 @@
-/** The rules that hold for every job. They look at the rendered job, not at the construct that made it. */
+/** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
 import { knownFields, Misshapen } from "./fields";
 import { leasedWorker } from "./lease";
@@ -6,13 +6,13 @@ import { groups, isBatch, tasks, type JobRule, type ReadGroup, type ReadJob } fr
 import { secretsFromVault } from "./secrets";
 import { ownVariables, singleWorker, workerOnlyEnv } from "./worker";
 
-/** Every field must be stated: Nomad fills a missing one with its own default. */
+/** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
 function incompleteRestart({ RestartPolicy }: ReadGroup): boolean {
   return (["Attempts", "Interval", "Delay", "Mode"] as const).some((field) => RestartPolicy?.[field] === undefined);
 }
 
 export const JOB_RULES: readonly JobRule[] = [
-  // First: the other rules rely on the shape that this one checks.
+  // This rule must come first: the others rely on the field types that it checks.
   knownFields,
   {
     id: "no-witness",
@@ -65,7 +65,7 @@ export const JOB_RULES: readonly JobRule[] = [
       ),
       ...tasks(job, ({ Config = {} }) => [
         Config.network_mode !== undefined &&
-          // Docker publishes ports of this network as Nomad says, like those of its default network.
+          // The egress network is allowed: Docker publishes its ports as Nomad specifies, as on the default bridge.
           Config.network_mode !== EGRESS_NETWORK &&
           `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network. Fix: remove it`,
         Config.port_map !== undefined && "uses port_map, which publishes on every address. Fix: use ports",
@@ -119,7 +119,8 @@ export const JOB_RULES: readonly JobRule[] = [
         ),
         incompleteRestart(group) &&
           "has no complete restart policy: Nomad's default gives up after a few attempts. Fix: set every field",
-        // Nothing calls the backup stream. The guardian checks the age of its newest recovery point.
+        // The backup stream needs no service, because it has no callers. The guardian monitors the age of its latest
+        // recovery point.
         !isBatch(job) &&
           job.ID !== JOBS.backupStream &&
           !group.Services?.length &&
@@ -150,7 +151,10 @@ export const JOB_RULES: readonly JobRule[] = [
   },
 ];
 
-/** Breaches of all rules, each with the rule's id. A job that the rules cannot read has only that breach. */
+/**
+ * Returns a job's violations of all rules, each prefixed with the rule's ID. If a field has the wrong type, only that
+ * violation is returned.
+ */
 export function jobViolations(job: ReadJob): string[] {
   const breaches = (rule: JobRule): string[] => rule.check(job).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
   try {

@@ -1,4 +1,4 @@
-/** Rules for the resources around the secret store: Terraform handles no value, and no policy reaches too far. */
+/** Guardrails for the secret store: Terraform never handles a secret value, and no policy grants excess access. */
 import { SECRETS, secretVariable } from "../../contracts/secrets";
 
 /** The arguments of a resource or data source that these rules read. */
@@ -15,10 +15,13 @@ const VAULT_VALUE_TYPES: ReadonlySet<string> = new Set([
   "vault_kv_secret_v2",
   "vault_generic_secret",
 ]);
-/** Current values, and the values that they replaced. */
+/** Matches the paths of the Nomad variables that hold current secrets and their previous versions. */
 const SECRET_FOLDERS = /^\/?secret(s|-history)\//;
 
-/** @param block read only for the types that have a rule */
+/**
+ * Returns the violations of a resource that handles a secret value or grants excess access to secrets.
+ * @param block returns the resource's arguments; called only for resource types that have a rule
+ */
 export function secretStoreViolations(type: string, where: string, block: () => StoreBlock | undefined): string[] {
   if (VAULT_VALUE_TYPES.has(type) || (type === "nomad_variable" && SECRET_FOLDERS.test(String(block()?.path))))
     return [

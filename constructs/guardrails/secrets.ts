@@ -1,17 +1,17 @@
-/** A job holds no secret, only where to read it. */
+/** The guardrail that a job contains only references to secrets, never their values. */
 import { ENV_CONTRACT, FORBIDDEN_KEYS } from "../../contracts/env";
 import { jobsWithSecrets, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadTask } from "./rule";
 import { plainlyAssigned } from "./templates";
 
-/** Every key that holds a secret: of the app's contract, and of the platform's own catalog. */
+/** Names of all secret variables, from the app's contract and the platform's secret catalog. */
 export const SECRET_KEYS: ReadonlySet<string> = new Set([
   ...ENV_CONTRACT.filter((entry) => entry.secret).map((entry) => entry.key),
   ...SECRETS.map((secret) => secret.field),
 ]);
 
-/** Values that look like secrets, under any name. */
+/** Patterns that recognize a secret by its value, each with a description. */
 export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
   ["a private key", /-----BEGIN [A-Z ]*PRIVATE KEY-----/],
   ["a Tailscale key", /\btskey-[a-z]+-[A-Za-z0-9]{8,}/],
@@ -21,33 +21,35 @@ export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
   ["a GitHub token", /\bgh[pousr]_[A-Za-z0-9]{30,}/],
 ];
 
-/** The same patterns for detection, where one letter of a URL's scheme is enough: `[a-z]+` would rescan every word. */
+/**
+ * SECRET_PATTERNS optimized for detection. One letter of a URL's scheme is enough; `[a-z]+` would rescan every word.
+ */
 const DETECTORS = SECRET_PATTERNS.map(
   ([what, { source, flags }]) => [what, new RegExp(source.replace(/^\[a-z\]\+/, "[a-z]"), flags)] as const,
 );
 
-/** The kinds of secret that a text appears to contain. */
+/** Returns the kinds of secret that a text appears to contain. */
 export function detectSecrets(text: string): string[] {
   return DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
-/** A name that is in no catalog, but that only a secret would have: PGPASSWORD, SMTP_TOKEN. */
+/** Matches names that imply a secret even though no catalog lists them, such as PGPASSWORD or SMTP_TOKEN. */
 const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
 
-/** Secret keys that are given a value in a text: `API_TOKEN=plain`. */
+/** Returns the secret keys that a text assigns, as in `API_TOKEN=plain`. */
 function assignedIn(text: string): string[] {
   return [...text.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})\s*=/g)]
     .map(([, key]) => key)
     .filter((key) => SECRET_KEYS.has(key));
 }
 
-/** Secret keys among the names of a map, or given a value in one of its texts. */
+/** Returns the secret keys that appear as keys of a map, or are assigned inside its values. */
 function inMap(map: unknown): string[] {
   return [...Object.keys(map ?? {}).filter(isSecret), ...texts(Object.values(map ?? {})).flatMap(assignedIn)];
 }
 
-/** The meta of a job, group, task or service; the typed job has it at the job only. */
+/** Returns the `Meta` of a job, group, task or service. ApiJob declares that field only on the job. */
 function metaOf(part: object): unknown {
   return Object.entries(part).find(([key]) => key === "Meta")?.[1];
 }
@@ -58,10 +60,10 @@ const shown = (what: string, keys: readonly string[]): string[] =>
       `has the secret ${key} in its ${what}: anyone who can read the job can see it. Fix: read it from the secret store in a template`,
   );
 
-/** The only task that calls Vault itself: it takes Vault's snapshot, where the environment permits that. */
+/** The only task that calls Vault's API directly. It takes the Vault snapshot, if the environment permits that. */
 const CALLS_VAULT = { job: JOBS.backup, task: "collect" } as const;
 
-/** The tasks that call Nomad's API. Without Vault, their identity also reads their job's secrets. */
+/** The tasks that call Nomad's API. Without Vault, their token can also read their job's secrets. */
 const CALLS_NOMAD: ReadonlySet<string> = new Set([
   `${JOBS.guardian}/guardian`,
   `${JOBS.backup}/collect`,

@@ -1,18 +1,21 @@
-/** Reads templates as far as the rules need: which blocks enclose a place, and what is assigned there. */
+/** A minimal parser of Nomad templates for the guardrails. It finds assignments and the blocks that enclose them. */
 import { secretVariable } from "../../contracts/secrets";
 
 const ACTION = /\{\{-?\s*([\s\S]*?)\s*-?\}\}/g;
 
 interface StoreSyntax {
-  /** The action that opens a block in which a secret's fields are readable. */
+  /** Matches the template action that opens a block in which a secret's fields are readable. */
   readonly opens: RegExp;
-  /** Matches a text that contains a field of that secret. */
+  /** Matches text that contains a reference to one of the secret's fields. */
   readonly hasField: RegExp;
-  /** Matches a text that is that field and nothing else. */
+  /** Matches text that consists only of a reference to one of the secret's fields. */
   readonly isField: RegExp;
 }
 
-/** A field counts only with functions that take no argument: no constant to fall back on. */
+/**
+ * Builds the patterns for one secret store. A field may only be piped to functions without arguments, which rules out a
+ * hard-coded fallback value.
+ */
 function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
   const field = String.raw`\{\{-?\s*(?:${value.source})(?: \| \w+)*\s*-?\}\}`;
   return {
@@ -24,11 +27,11 @@ function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
 
 const STORES: readonly StoreSyntax[] = [
   storeSyntax(/^with secret "[^"]+"$/, /\.Data\.data\.\w+|index \.Data\.data "\w+"/),
-  // Terraform writes every other variable, so its values are in the state.
+  // Only variables under the secrets path count. Terraform writes all others, so their values are in its state.
   storeSyntax(new RegExp(`^with nomadVar "${secretVariable('[^"]+')}"$`), /\.\w+\.Value|\(index \. "\w+"\)\.Value/),
 ];
 
-/** Parts of a template that are inside a block that reads a secret, as pairs of offsets. */
+/** Returns the offset ranges of a template that are inside a block that reads a secret. */
 function insideSecrets(template: string, opens: RegExp): (readonly [from: number, to: number])[] {
   const open: { readonly at: number; secret: boolean }[] = [];
   const found: (readonly [number, number])[] = [];
@@ -40,7 +43,7 @@ function insideSecrets(template: string, opens: RegExp): (readonly [from: number
     if (/^(if|range|with|define|block)\b/.test(action))
       open.push({ at: match.index + whole.length, secret: opens.test(action) });
     else if (/^else\b/.test(action)) {
-      // What follows is rendered when the secret is absent.
+      // The else branch is rendered when the secret is absent, so it is outside the secret's range.
       const block = open.at(-1);
       close(block, match.index);
       if (block) block.secret = false;
@@ -50,9 +53,10 @@ function insideSecrets(template: string, opens: RegExp): (readonly [from: number
 }
 
 /**
- * Keys that a template gives a value which it has not read from a secret store.
- * @param keys what is secret
- * @param asEnv every line is an environment variable; otherwise it is a script or a configuration, in which a variable of the shell or of the program may be passed on
+ * Returns the secret keys to which a template assigns a value that does not come from a secret store.
+ * @param keys names of the secret variables
+ * @param asEnv whether each line defines an environment variable. Otherwise the template is a script or a configuration
+ * file, which may pass on the value of a shell or program variable
  */
 export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
   const stores = STORES.map((store) => ({ ...store, inside: insideSecrets(template, store.opens) }));
@@ -74,7 +78,9 @@ export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asE
   );
 }
 
-/** Paths of the Nomad variables that a template reads; undefined for a read whose path is not written out. */
+/**
+ * Returns the paths of the Nomad variables that a template reads, with undefined for each path that is not a literal.
+ */
 export function variablesRead(template: string): (string | undefined)[] {
   return [...template.matchAll(ACTION)].flatMap(([, action]) =>
     [...action.matchAll(/\bnomadVar(?:Exists)?\b(?:\s+"([^"]*)")?|\bnomadVarList\w*/g)].map(

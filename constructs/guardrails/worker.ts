@@ -1,4 +1,4 @@
-/** There is one worker, and no other job does what only the worker may do. */
+/** Guardrails that keep the worker a singleton, and keep its work out of other jobs. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { SECRETS, secretVariable } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, APP_SERVICES, JOBS } from "../../contracts/services";
@@ -6,15 +6,20 @@ import { variablesFor } from "../../contracts/variables";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadGroup, type ReadJob, type ReadTask } from "./rule";
 import { variablesRead } from "./templates";
 
-/** The worker's program in the backend's image, src/jobs/worker.ts, however a command or a script writes it. */
+/**
+ * Matches any reference in a command or script to the worker's entry point, src/jobs/worker.ts in the backend image.
+ */
 const ENTRY_POINT = /(?<![\w-])jobs\/worker(?![\w-])/;
 const runsWorker = (task: ReadTask): boolean =>
   texts([task.Config, task.Env, task.Templates]).some((text) => ENTRY_POINT.test(text));
 
-/** Blocks with which Nomad runs a job several times. */
+/** Job blocks that make Nomad run a job more than once. */
 const REPEATS = ["Periodic", "ParameterizedJob", "Multiregion"];
 
-/** Measured with LostAfter and with StopOnClientAfter: the replacement takes 5 to 20 s longer, and a lost leader stops a healthy worker. */
+/**
+ * Checks the worker's disconnect policy. LostAfter and StopOnClientAfter are forbidden: in measurements, replacement
+ * took 5 to 20 s longer with them, and losing the Nomad leader stopped a healthy worker.
+ */
 function disconnectViolation({ Disconnect }: ReadGroup): string | false {
   if (!Disconnect)
     return "has no disconnect policy: Nomad's default would decide what happens when its node is unreachable. Fix: use a singleton group";
@@ -57,7 +62,7 @@ function worker(job: ReadJob): string[] {
   ];
 }
 
-/** A task that runs the worker's program is a worker, under any job name. */
+/** Checks that only one task runs the worker's entry point, and only in the worker job. */
 function entryPoint(job: ReadJob): string[] {
   if (job.ID !== JOBS.worker)
     return tasks(job, (task) => [
@@ -101,7 +106,7 @@ export const singleWorker: JobRule = {
   check: (job) => [...(job.ID === JOBS.worker ? worker(job) : []), ...entryPoint(job)],
 };
 
-/** Jobs whose programs the BINANCE_ keys start. The worker's program reads none of these keys. */
+/** Jobs that may set the BINANCE_ variables, which start their programs. The worker's program reads none of them. */
 const OF_BINANCE: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceBackfill];
 
 export const workerOnlyEnv: JobRule = {

@@ -1,4 +1,7 @@
-/** The environment of each app service: what the platform sets, the market catalog, tuning, and secrets by name. */
+/**
+ * Builds each app service's environment variables from platform values, the market catalog, tuning and secret
+ * references.
+ */
 import { STORE_SWITCHES } from "../../contracts/app-store";
 import { entriesFor, validateEnv, type EnvSource, type EnvSpec } from "../../contracts/env";
 import { catalogBuildArguments, catalogEnv } from "../../contracts/markets";
@@ -9,7 +12,10 @@ import type { Environment } from "../../environments/schema";
 
 const TUNING_SECTION = { api: "api", worker: "worker", frontend: "frontend", "rl-service": "rlService" } as const;
 
-/** `http://<service>.service.<domain>:<port>`: a name that survives the loss of any one node. */
+/**
+ * Returns a service's Consul DNS URL, `http://<service>.service.<domain>:<port>`, which does not depend on any one
+ * node.
+ */
 export function serviceUrl(env: Environment, service: "api" | "frontend" | "rl-service" | "convex"): string {
   const port = {
     api: env.ports.api,
@@ -21,8 +27,8 @@ export function serviceUrl(env: Environment, service: "api" | "frontend" | "rl-s
 }
 
 /**
- * The whole environment of a service, checked against the app's contract.
- * @throws Error that lists every breach of the contract
+ * Returns all environment variables of a service, validated against the app's contract.
+ * @throws Error that lists every contract violation
  */
 export function appEnvironment(env: Environment, service: AppService): EnvSpec {
   const spec: EnvSpec = {
@@ -39,12 +45,12 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
   return spec;
 }
 
-/** What the Nomad variable `gvfx/market` holds. */
+/** Returns the items of the Nomad variable `gvfx/market`. */
 export function marketVariableItems(env: Environment): Record<string, string> {
   return { ...catalogEnv(env.markets, env.markets.bingxOverride), ...catalogBuildArguments(env.markets) };
 }
 
-/** What the Nomad variable of a service's tuning holds. */
+/** Returns the items of a service's tuning variable in Nomad. */
 export function tuningValues(env: Environment, service: AppService): Record<string, string> {
   return env.tuning[TUNING_SECTION[service]];
 }
@@ -57,7 +63,7 @@ function marketValues(env: Environment, service: AppService): Record<string, str
 function platformValues(env: Environment, service: AppService): EnvSpec {
   const backend = {
     NODE_ENV: "production",
-    // The app refuses to start in production without it.
+    // The app refuses to start in production without this variable.
     DISABLE_TEST_DATA_IN_DB: "true",
     CONVEX_URL: serviceUrl(env, "convex"),
     RL_SERVICE_URL: serviceUrl(env, "rl-service"),
@@ -70,7 +76,7 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
     case "worker":
       return literals({ ...backend, BINGX_WS_ENABLED: "true", METRICS_PORT: String(WORKER_METRICS_PORT) });
     case "frontend":
-      // The app reads the one name or the other, by the page.
+      // Set both names, because different pages of the frontend read different ones.
       return literals({ API_BASE_URL: serviceUrl(env, "api"), NEXT_PUBLIC_API_BASE_URL: serviceUrl(env, "api") });
     case "rl-service":
       return literals({
@@ -81,7 +87,10 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
   }
 }
 
-/** Port of the worker's own metrics inside its container, where the lease program reads them and serves them with its own. */
+/**
+ * The worker's metrics port inside its container. The lease program scrapes it and serves the metrics along with its
+ * own.
+ */
 export const WORKER_METRICS_PORT = 9465;
 
 function secretSources(service: AppService): EnvSpec {

@@ -1,4 +1,4 @@
-/** The app's replicated services: api, frontend, rl-service. */
+/** Jobs for the app's replicated services: api, frontend and rl-service. */
 import { LONGEST_CALL } from "../../contracts/http";
 import { imageReference, type ImageLock, type ImageRole } from "../../contracts/images";
 import { secretPathsFor } from "../../contracts/secrets";
@@ -39,9 +39,9 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     count: env.replicas.api,
     resources: env.resources.api,
     healthPath: "/health",
-    // On SIGTERM the app ends at once, even while an order is in flight.
+    // The API exits immediately on SIGTERM, even while an order is in flight, so it needs the drain script.
     drains: true,
-    // The ceiling of the drain: the longest call, a backfill or a training run.
+    // Limits the drain to the duration of the longest request, a backfill or a training run.
     killTimeout: LONGEST_CALL,
     rationale:
       "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time",
@@ -56,7 +56,7 @@ export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
     count: env.replicas.frontend,
     resources: env.resources.frontend,
     healthPath: "/",
-    // Its proxy gives up on a call after 45 s; nothing is in flight longer.
+    // The frontend's proxy times out after 45 s, so no request stays in flight longer.
     killTimeout: Duration.seconds(50),
     rationale: "kill timeout 50 s: the frontend's proxy ends every call after 45 s",
   });
@@ -71,9 +71,9 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     node: env.rlServiceNode,
     resources: env.resources.rlService,
     healthPath: "/health",
-    // Its server itself lets calls in flight finish.
+    // The RL server finishes in-flight requests by itself, so it needs no drain script.
     killTimeout: LONGEST_CALL,
-    // A copy that trains may not answer its checks.
+    // A replica may fail its health checks for as long as it is training.
     hangsAfter: LONGEST_CALL,
     // Importing PyTorch takes over a minute on a busy node.
     healthyDeadline: statefulDeadline(env),
@@ -88,16 +88,16 @@ interface ReplicatedService {
   readonly command?: readonly [string, ...string[]];
   readonly to: Port;
   readonly count: number;
-  /** The only node that it runs on. @default each app node */
+  /** Name of the node to pin the service to. @default any app node */
   readonly node?: string;
   readonly resources: { readonly cpuMhz: number; readonly memory: Size; readonly memoryMax?: Size };
   readonly healthPath: string;
   readonly killTimeout: Duration;
-  /** Wait for calls in flight before the command gets the stop signal. @default false: the command does it itself */
+  /** Whether to delay the stop signal until in-flight requests finish. @default false: the command drains by itself */
   readonly drains?: boolean;
-  /** How long its check may fail before it is started again. @default HANGS_AFTER */
+  /** How long the health check may fail before the task is restarted. @default HANGS_AFTER */
   readonly hangsAfter?: Duration;
-  /** @default rollout.healthyDeadline */
+  /** How long an allocation may take to become healthy. @default rollout.healthyDeadline */
   readonly healthyDeadline?: Duration;
   readonly rationale: string;
 }
@@ -118,7 +118,7 @@ function replicated(env: Environment, lock: ImageLock, s: ReplicatedService): Jo
       name: s.service,
       count: s.count,
       constraints: [...onAppNodes(env), ...(s.node ? [onNode(s.node)] : [])],
-      // Dynamic: a fixed port on two nodes with two copies would leave no room for a canary.
+      // Use a dynamic port: with a static one, two replicas on two nodes would leave no node for a canary.
       ports: [{ label: "http", to: s.to }],
       services: [
         {
@@ -162,17 +162,20 @@ function replicated(env: Environment, lock: ImageLock, s: ReplicatedService): Jo
   };
 }
 
-/** Docker network of a task that calls the exchange. */
+/**
+ * Returns the Docker network setting for a task that calls the exchange: the egress network, if exit nodes are
+ * configured.
+ */
 export function toExchange({ egress }: Environment): Pick<TaskSpec, "network"> {
   return egress?.exitNodes ? { network: EGRESS_NETWORK } : {};
 }
 
-/** Command and arguments of a task, as Docker takes them. */
+/** Splits a command line into the Docker driver's `command` and `args`. */
 export function commandOf(command: readonly [string, ...string[]] | undefined): Pick<TaskSpec, "command" | "args"> {
   return command ? { command: command[0], args: command.slice(1) } : {};
 }
 
-/** Environment, templates and secret access of an app task. */
+/** Returns an app task's literal environment, its variable and secret templates, and its Vault role. */
 export function appEnv(
   env: Environment,
   job: JobName,

@@ -1,6 +1,6 @@
 /**
- * Which snapshots of a repository are kept. The programs are awk, because not every restic image has jq.
- * They read nothing but their input, not even the clock: a repository's own content decides its retention.
+ * The awk programs that decide which restic snapshots to keep. They use awk because not every restic image has jq. They
+ * read only their input, not even the clock, so retention depends solely on the repository's contents.
  */
 import { BASE_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
 import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream";
@@ -8,7 +8,7 @@ import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream
 const { run, stream, from, base, until } = TAG_PREFIXES;
 const { started, system } = BASE_TAG_PREFIXES;
 
-/** Seconds since 1970 of an RFC 3339 time. */
+/** An awk function that converts an RFC 3339 timestamp to Unix seconds. */
 const EPOCH = `function epoch(text,   year, month, days, zone, offset) {
   year = substr(text, 1, 4) + 0
   month = substr(text, 6, 2) + 0
@@ -22,11 +22,12 @@ const EPOCH = `function epoch(text,   year, month, days, zone, offset) {
 `;
 
 /**
- * Turns `restic snapshots --json` into a table that runtime/backup/snapshots.mjs also reads. "-" is an absent value.
+ * An awk program that converts `restic snapshots --json` into the snapshot table, which runtime/backup/snapshots.ts
+ * also reads. "-" marks an absent value. The columns are:
  *
  *   1 id  2 time (epoch)  3 base|stream  4 run id of the base  5 stream  6 from  7 until  8 started  9 system  10 pinned
  *
- * A snapshot is pinned when it has a tag that the job does not set.
+ * A snapshot is pinned if it has a tag that the backup job does not set.
  */
 export const TABLE_PROGRAM = `${EPOCH}function tag(prefix,   i) {
   for (i in tags) if (index(tags[i], prefix) == 1) { known++; return substr(tags[i], length(prefix) + 1) }
@@ -52,14 +53,15 @@ export const TABLE_PROGRAM = `${EPOCH}function tag(prefix,   i) {
 `;
 
 /**
- * Reads that table, newest first, and prints the rows to keep: each base backup, then its stream snapshot.
- * Variables: keepLast, keepDaily, keepWeekly, keepWal (seconds), live (run ids that a stream's folder names).
+ * An awk program that reads the snapshot table, newest first, and prints the rows to keep: each base backup, followed
+ * by its stream snapshot. Its variables are keepLast, keepDaily, keepWeekly, keepWal (seconds) and live (run IDs of the
+ * base backups that the stream folders refer to).
  *
- * - Of a base's stream snapshots only the newest is needed. It stays until newer streams cover keepWal.
- *   Time without backups does not count, so an outage or a rebuild expires nothing.
- * - keepLast counts the bases without a stream snapshot, which expire in the same way.
- * - keepDaily and keepWeekly keep the last base of a day or week (UTC), for each Postgres cluster:
- *   the empty database of a rebuilt platform does not replace the day's real backup.
+ * - Only the newest stream snapshot of each base backup is needed. It is kept until newer streams cover keepWal.
+ *   Periods without backups do not count, so an outage or a rebuild expires nothing.
+ * - keepLast counts the base backups without a stream snapshot, which expire in the same way.
+ * - keepDaily and keepWeekly keep the last base backup of each day or week (UTC) per Postgres cluster, so the empty
+ *   database of a rebuilt platform does not displace that day's real backup.
  */
 export const RETENTION_PROGRAM = `${EPOCH}function firstIn(unit, period, cluster, limit) {
   if (!((unit, period) in rank)) rank[unit, period] = ++periods[unit]

@@ -1,4 +1,4 @@
 import { programText } from "./program";
 
-/** The backup's program, one file. */
+/** Source text of the backup program, bundled into one file. */
 export const BACKUP_SOURCE: string = programText("backup.mjs");

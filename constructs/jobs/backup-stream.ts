@@ -1,8 +1,10 @@
 /**
- * Continuous backup, on the app node that does not hold the data. Task `wal` receives Postgres' WAL and task `mirror`
- * copies new objects, both into the backup volume (contracts/backup-stream.ts), from where gvfx-backup stores them.
+ * The continuous backup job, which runs on the app node that is not the data node. Task `wal` receives Postgres' WAL,
+ * and task `mirror` copies new objects. Both write to the backup volume (contracts/backup-stream.ts), from which
+ * gvfx-backup stores the files in its repository.
  *
- * It is a system job for one node: a service job that cannot be placed would fail every deploy while that node is lost.
+ * It is a system job constrained to one node, because an unplaceable service job would fail every deploy while that
+ * node is down.
  */
 import { BACKUP_MOUNT } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE, STREAMS_FOLDER } from "../../contracts/backup-stream";
@@ -25,7 +27,7 @@ import { statefulDeadline } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
 const STREAMS = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
-/** After this much silence, receiver and server drop their connection. */
+/** Upper limit for the idle timeout after which the WAL receiver and Postgres drop their connection. */
 const LONGEST_SILENCE = Duration.seconds(10);
 
 export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
@@ -45,10 +47,10 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
       ports: [],
       services: [],
-      // Lost with its node, and restarted when that returns: both tasks resume from the volume.
+      // The allocation is lost with its node and restarted when the node returns. Both tasks resume from the volume.
       disconnect: { replace: true, reconcile: "best_score" },
       restart: RESTART_FOR_EVER,
-      // The first job on its node, so it may have to pull its images.
+      // Allow time to pull images, because this is the first job deployed to its node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       shutdownDelay: Duration.seconds(0),
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
@@ -57,7 +59,10 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** Postgres' fast shutdown waits for its WAL senders, and needs most of the kill timeout for its checkpoint. */
+/**
+ * Returns the replication timeout. It is a fraction of Postgres' kill timeout, because a fast shutdown waits for the
+ * WAL senders and needs most of that time for its checkpoint.
+ */
 function timeoutSeconds({ dataPlane }: Environment): number {
   return Math.max(3, Math.min(LONGEST_SILENCE.seconds, Math.floor(dataPlane.killTimeout.seconds / 3)));
 }
@@ -68,7 +73,7 @@ function commonTask(env: Environment): Omit<TaskSpec, "name" | "image" | "resour
     user: "root",
     mount: { volume: "backups", destination: BACKUP_MOUNT },
     killSignal: "SIGTERM",
-    // Neither has anything to finish.
+    // Neither task has work to finish before it stops.
     killTimeout: Duration.seconds(5),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
@@ -94,7 +99,7 @@ function receiver(env: Environment, lock: ImageLock): TaskSpec {
       secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_DB_PASSWORD"]),
       { data: programText("wal-receiver.sh"), destination: "local/wal-receiver.sh", perms: "0755" },
     ],
-    // The page cache of the segments that it writes counts towards the limit.
+    // The page cache of the written WAL segments counts towards the memory limit.
     resources: { cpuMhz: 100, memory: Size.mebibytes(64), memoryMax: Size.mebibytes(256) },
   };
 }

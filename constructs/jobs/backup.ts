@@ -1,7 +1,7 @@
 /**
- * The periodic backup job. A run stores a base backup (Postgres, then every object that a row may name) or a
- * snapshot of the stream that gvfx-backup-stream receives, with snapshots of Nomad, Consul and any Vault.
- * It stores them, encrypted, in a restic repository on its node's volume, and copies them to S3. See docs/guides/backup.md.
+ * The periodic backup job. Each run stores either a base backup (Postgres, then every object that a row may reference)
+ * or a snapshot of the stream from gvfx-backup-stream, plus snapshots of Nomad, Consul and, if used, Vault. It writes
+ * them to an encrypted restic repository on its node's volume, and copies them to S3. See docs/guides/backup.md.
  */
 import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
@@ -23,14 +23,23 @@ import { BACKUP_ROLE } from "./postgres";
 import { secretAccess, secretSyntax } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
-/** The first copy of everything over a home line. What hangs for longer is ended: no later run starts before this one is over. */
+/**
+ * Timeout of each backup step, sized for the first full copy over a home internet connection. A hung run would block
+ * all later runs.
+ */
 const STEP_LIMIT = Duration.hours(1);
-/** Of an interval, what is left for the report and the start of the next run. The shortest interval is five minutes. */
+/**
+ * Time reserved at the end of each backup interval for the report and the next run's start. Intervals are at least five
+ * minutes.
+ */
 const RUN_MARGIN = Duration.minutes(1);
 const RESERVE_MIB = String(BACKUP_DISK_RESERVE.mib);
-/** A file that is deleted when the disk is full. A prune must write a lock and a new index before it frees anything. */
+/**
+ * Size of the ballast file, which is deleted when the disk is full. A prune must write a lock and a new index before it
+ * frees space.
+ */
 const BALLAST_MIB = "128";
-/** Between the clocks of the two nodes; both keep time, and a lease depends on it. */
+/** Allowed clock skew between the two nodes. Their clocks are synchronized, which the lease also depends on. */
 const CLOCK_MARGIN = Duration.minutes(2);
 const VAULT_AUTHORITY = "local/vault-ca.pem";
 
@@ -62,11 +71,14 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** What the tasks share. restic, database and collect run together, and wait for each other's files. */
+/**
+ * Returns the settings shared by the backup's tasks. Tasks restic, database and collect run concurrently, and
+ * coordinate through files.
+ */
 function step(env: Environment): Pick<TaskSpec, "killSignal" | "killTimeout" | "dnsServer" | "init" | "vaultRole"> {
   return {
     killSignal: "SIGTERM",
-    // Nothing is lost by ending it: a run that is cut off leaves no snapshot, and the next one begins anew.
+    // Killing a task is safe: an interrupted run leaves no snapshot, and the next run starts over.
     killTimeout: Duration.seconds(10),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
@@ -96,7 +108,7 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
   const authority = vaultAuthority(env);
   return {
     ...program(env, lock, "collect"),
-    // The node's own agent, which speaks plain HTTP inside the tailnet.
+    // The node's local Consul agent, which serves plain HTTP inside the tailnet.
     env: { CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}` },
     templates: [
       ...programFiles(env),
@@ -108,7 +120,7 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
       ]),
     ],
     ...(vault?.permitted ? { callsVault: true } : {}),
-    // A page of keys and eight streams; what a restart finds done it does again.
+    // Sized for one page of object keys and eight concurrent streams. A restarted task repeats its work.
     resources: { cpuMhz: 200, memory: Size.mebibytes(192), memoryMax: Size.mebibytes(512) },
     hook: "poststart",
   };
@@ -123,9 +135,12 @@ function report(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-/** runtime/backup, in the backend's image: it has Bun, and is on the nodes for the app. */
+/**
+ * Returns a task that runs the backup program (runtime/backup) in the backend image, which has Bun and is already on
+ * the nodes.
+ */
 function program(env: Environment, lock: ImageLock, name: "collect" | "report"): Omit<TaskSpec, "resources"> {
-  // The copies are for root alone, and the steps of a run share them; the backend's image has a user of its own.
+  // Override the backend image's user: the tasks share the copied files, which only root may read.
   return {
     ...step(env),
     name,
@@ -137,7 +152,7 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
   };
 }
 
-/** The program of runtime/backup and its settings. */
+/** Returns the templates that deliver the backup program and its settings. */
 function programFiles(env: Environment): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
@@ -175,7 +190,10 @@ function permission(setting: Permission): Permission {
   return setting.permitted ? { permitted: true } : { permitted: false, reason: setting.reason };
 }
 
-/** The certificate that Vault's address is checked with. Of a lab, the file that its first deploy writes: until then there is no Vault either. */
+/**
+ * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. A lab's CA file does not exist
+ * until its first deploy, but neither does its Vault.
+ */
 function vaultAuthority(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;
   if (!vault?.permitted || !vault.authority) return undefined;
@@ -196,7 +214,8 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
       RESTIC_REPOSITORY: LOCAL_REPOSITORY,
       RESTIC_PASSWORD_FILE: "/secrets/backup-key",
       KEY_BEFORE_FILE: "/secrets/backup-key-before",
-      // A container's own name is new in every run: snapshots of one source would never be counted together.
+      // Use a fixed host name. The container's changes with every run, so restic would never group the snapshots
+      // together.
       SNAPSHOT_HOST: env.nomad.namespace,
       KEEP_LAST: String(keepLast),
       KEEP_DAILY: String(keepDaily),
@@ -206,7 +225,8 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
       MAX_LAG_SECONDS: String(maxLag.seconds),
       NODE: "${node.unique.name}",
       DATA_NODE: env.dataPlane.node,
-      // There, Postgres may still need this much for the stopped receiver's WAL.
+      // The data node needs a larger reserve, because Postgres may retain up to maxSlotWal for the stopped WAL
+      // receiver.
       DATA_NODE_RESERVE_MIB: String(Number(RESERVE_MIB) + Math.ceil(maxSlotWal.bytes / 2 ** 20)),
       BALLAST_MIB,
       CHECK_SECONDS: String(checkEvery.seconds),
@@ -226,14 +246,17 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-/** What was copied is in the clear, and Nomad keeps the folder of a run that ended for a while: the copies go, whether or not the run succeeded. */
+/**
+ * Returns the task that deletes the unencrypted copies after every run, whether or not it succeeded. Nomad would keep
+ * them in the finished allocation's directory for some time.
+ */
 function clean(env: Environment, lock: ImageLock): TaskSpec {
   const { vaultRole: _, ...common } = step(env);
   return {
     ...common,
     name: "clean",
     image: imageReference(env.images.restic, lock.restic),
-    // Not the manifest: the report, which runs beside this, reads it, and it holds no data.
+    // Keep the manifest: it contains no data, and the report task reads it concurrently.
     entrypoint: [
       "/bin/rm",
       "-rf",
@@ -244,7 +267,9 @@ function clean(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-/** The key as a file: restic's environment and arguments never hold it. */
+/**
+ * Returns the template that writes the backup key to a file, which keeps it out of restic's environment and arguments.
+ */
 function keyFile(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
@@ -255,7 +280,10 @@ function keyFile(env: Environment): TemplateSpec {
   };
 }
 
-/** The keys before that one, after rotations, each a line; else an empty line. */
+/**
+ * Returns the template that writes the previous backup keys, one per line, or an empty line if the key was never
+ * rotated.
+ */
 function keyBeforeFile(env: Environment): TemplateSpec {
   const { path } = secretFor(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);

@@ -1,6 +1,6 @@
 /**
- * Binance's market data, by the app's own programs: live, and a backfill of what that lacks. They place no order and ask
- * for public data alone, so they need neither the lease nor a key of the exchange.
+ * Jobs that ingest Binance market data with the app's own programs: a live feed, and a backfill of its gaps. They place
+ * no orders and request only public data, so they need neither the lease nor an exchange API key.
  */
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
 import { imageReference, type ImageLock } from "../../contracts/images";
@@ -23,9 +23,12 @@ import {
 import { appDatabaseTemplate } from "./postgres";
 import { secretAccess } from "./secret-syntax";
 
-/** Inside the container; Nomad publishes it on a dynamic one. */
+/** Health check port inside the container. Nomad publishes it on a dynamic port. */
 const HEALTH_PORT = port(9465);
-/** The app's program listens nowhere. This answers as long as it is not stuck, and does not keep it alive. */
+/**
+ * A preload script that adds the health endpoint that the app's program lacks. It responds unless the process is stuck,
+ * and does not keep the process alive.
+ */
 const HEALTH = `Bun.serve({ port: ${HEALTH_PORT}, fetch: () => new Response("ok") }).unref();\n`;
 
 export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
@@ -52,10 +55,10 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
       ],
       restart: RESTART_THEN_MOVE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
-      // Two for a while write the same rows.
+      // A temporary second instance is harmless, because both write the same rows.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
-      // Nomad warns at 0.
+      // Nomad warns about a shutdown delay of 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [
         {
@@ -78,7 +81,7 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
   const backfill = (kind: string, index: number): TaskSpec => ({
     ...program(env, lock, JOBS.binanceBackfill, {
       BINANCE_BACKFILL_ENABLED: "true",
-      // Nomad's own is 0 in each: they are groups, not copies of one.
+      // Override Nomad's index, which is 0 for every backfill because each is a separate group.
       NOMAD_ALLOC_INDEX: String(index),
     }),
     name: kind,

@@ -1,4 +1,7 @@
-/** Every job of the platform. One that is a container and nothing else needs no line here: contracts/services.ts has it whole. */
+/**
+ * The builder function of every platform job. A plain container service needs no entry here: its record in
+ * contracts/services.ts defines it completely.
+ */
 import type { ImageLock } from "../../contracts/images";
 import { byContainer, type JobKey } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
@@ -36,5 +39,5 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   ...byContainer((_, key) => (env: Environment, lock: ImageLock) => containerJob(key, env, lock)),
 };
 
-/** Jobs that hold data or must stay single: the environment's `protect` keeps Terraform from destroying them. */
+/** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */
 export const PROTECTED_JOBS: readonly JobKey[] = ["postgres", "objectstore", "convex", "worker"];

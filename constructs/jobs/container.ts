@@ -1,4 +1,4 @@
-/** A service that its record in contracts/services.ts describes whole. */
+/** Builds the job of a plain container service from its record in contracts/services.ts. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { containerOf, JOBS, type ContainerKey } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";

@@ -1,4 +1,6 @@
-/** The Convex backend: one copy. Data in Postgres, files in MinIO; it keeps nothing itself. */
+/**
+ * The Convex backend job. It is a singleton without local state: its data is in Postgres and its files are in MinIO.
+ */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { secretFor } from "../../contracts/secrets";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
@@ -27,7 +29,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
       { label: "site", to: DEFAULT_PORTS.convexSite, static: env.ports.convexSite },
     ],
     services: [
-      // /version is served once database, lease and storage are up.
+      // Convex serves /version once its database, lease and storage are ready.
       {
         name: serviceName("convex"),
         port: "api",
@@ -49,12 +51,14 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           CONVEX_CLOUD_ORIGIN: `http://${name("convex")}:${env.ports.convex}`,
           CONVEX_SITE_ORIGIN: `http://${name("convex-site")}:${env.ports.convexSite}`,
           POSTGRES_MAX_CONNECTIONS: String(env.dataPlane.postgres.convexPool),
-          // On for any non-empty value. The way to Postgres is the tailnet, which encrypts.
+          // Any non-empty value enables this flag. The tailnet already encrypts the connection to Postgres.
           DO_NOT_REQUIRE_SSL: "true",
           DISABLE_BEACON: "true",
-          // Old revisions stay in Postgres, and in every backup, for 14 days by default. Convex's own compose file uses two.
+          // By default, old document revisions stay in Postgres, and so in every backup, for 14 days. Convex's own
+          // compose file uses 2 days.
           DOCUMENT_RETENTION_DELAY: String(Duration.days(2).seconds),
-          // All five and the region: any one missing falls back silently to local disk, which a restart loses.
+          // Set the region and all five buckets. If any is missing, Convex silently falls back to local disk, which is
+          // lost on restart.
           AWS_REGION: "us-east-1",
           ...CONVEX_BUCKETS,
           S3_ENDPOINT_URL: `http://${name("objectstore")}:${env.ports.objectstore}`,
@@ -68,7 +72,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
         ...secretAccess(env, JOBS.convex),
         resources: env.resources.convex,
         killSignal: "SIGINT",
-        // Writes in flight and the search index; it stops in a few seconds otherwise.
+        // Allows time for in-flight writes and the search index. An idle backend stops within a few seconds.
         killTimeout: Duration.seconds(30),
         dnsServer: NODE_TAILNET_ADDRESS,
         init: true,
@@ -77,7 +81,10 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
   });
 }
 
-/** POSTGRES_URL has no path (the backend adds the instance's database), and its password is percent-encoded. */
+/**
+ * Returns the template for POSTGRES_URL. The URL has no path, because Convex appends its database name, and the
+ * password is percent-encoded.
+ */
 function postgresUrl(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.convex, "CONVEX_DB_PASSWORD");
   const host = `${serviceName("postgres")}.service.${env.consul.domain}:${env.ports.postgres}`;

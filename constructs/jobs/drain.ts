@@ -1,15 +1,8 @@
-/** Lets calls in flight finish before a server that ends at once on SIGTERM is told to stop. */
+/** Connection draining for a server that exits immediately on SIGTERM. */
 
 export const DRAIN_SCRIPT_PATH = "local/drain.sh";
 
-/**
- * `drain.sh PORT COMMAND…` runs the command, and on SIGTERM waits until no
- * connection to the port is open any more before it passes the signal on. By then
- * the allocation has left service discovery, and the gateway closes its connection
- * after each answer, so an open one is a call in flight. Nomad's kill timeout
- * bounds the wait. Reads /proc/net/tcp{,6}: local address and port in hex, state 01
- * is ESTABLISHED (Documentation/networking/proc_net_tcp.rst of Linux).
- */
+/** A wrapper, run as `drain.sh PORT COMMAND…`, that delays SIGTERM until the port has no open connections. */
 export const DRAIN_SCRIPT = `#!/bin/sh
 set -u
 port=$(printf '%04X' "$1")

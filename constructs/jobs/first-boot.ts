@@ -1,9 +1,13 @@
-/** Shell that refuses an empty volume unless its first boot is permitted: an empty one usually means the wrong disk. */
+/**
+ * Shell fragments that refuse to start on an empty volume, which usually means the wrong disk, unless a first boot is
+ * permitted.
+ */
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 
 /**
- * An unused permit expires, so that it cannot initialize a volume months later.
- * A refusal leaves it in place: it tells a resumed deploy that the volume was never initialized.
+ * Shell condition that the first-boot permit exists and has not expired. It expires so that an unused permit cannot
+ * initialize a volume months later. A refusal leaves the file in place, which shows a resumed deploy that the volume
+ * was never initialized.
  */
 const PERMITTED = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
@@ -14,8 +18,9 @@ function refuse(program: string, volume: string): string {
 }
 
 /**
- * For bash, as root. initdb writes PG_VERSION first, so the entrypoint would take an interrupted initdb for a database.
- * It therefore runs in another folder, which is renamed when it is complete. The two appended lines are the image's defaults.
+ * The volume guard for Postgres, which needs bash and root. initdb writes PG_VERSION first, so the image's entrypoint
+ * would mistake an interrupted initdb for a database. The guard therefore runs initdb in a staging directory, and
+ * renames that when it is complete. The two appended configuration lines are the image's defaults.
  */
 export const POSTGRES_VOLUME_GUARD = `permit="$(dirname "$PGDATA")/${FIRST_BOOT_PERMIT}"
 if [ ! -s "$PGDATA/PG_VERSION" ] && ${PERMITTED}; then
@@ -33,7 +38,10 @@ if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
 fi
 rm -f "$permit"`;
 
-/** For sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted format. */
+/**
+ * The volume guard for MinIO, in POSIX sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted
+ * format.
+ */
 export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
 if ${PERMITTED}; then mkdir -p /data/.minio.sys; fi
 if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then

@@ -1,4 +1,6 @@
-/** What the guardian checks for outages, and how soon it pages (runtime/guardian/outages.mjs). */
+/**
+ * Settings for the guardian's outage detection (runtime/guardian/outages.ts): the endpoints to check, and when to page.
+ */
 import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { INCIDENTS_VARIABLE } from "../../contracts/variables";
@@ -7,13 +9,18 @@ import type { OutageSettings } from "../../runtime/guardian/observer.mjs";
 import { SIDE_HEADER } from "../gateway/haproxy";
 import { serviceUrl } from "./app-environment";
 
-/** Several checks must fail before a page. */
+/** Time between outage checks. It is short enough that several checks must fail before a page. */
 const CHECK_INTERVAL = Duration.seconds(4);
-/** A deploy or a restart of the worker, lock delay included, is over by then. */
+/** How long an outage must last before a page. A worker deploy or restart, including the lock delay, takes less. */
 const PAGE_AFTER = Duration.seconds(20);
-/** More than two checks: one lucky response resolves nothing. */
+/**
+ * How long checks must pass before an outage is resolved. It spans more than two checks, so one success is not enough.
+ */
 const RESOLVE_AFTER = Duration.seconds(10);
-/** Beyond the worker's flush interval. Leaves time to reconnect to the exchange, and to page within a minute. */
+/**
+ * How long market data may be silent, in addition to the worker's flush interval. It leaves time to reconnect to the
+ * exchange, and still pages within a minute.
+ */
 const MAX_SILENCE = Duration.seconds(35);
 
 export function outageSettings(env: Environment): OutageSettings {
@@ -22,7 +29,7 @@ export function outageSettings(env: Environment): OutageSettings {
   const host = (service: "postgres" | "objectstore"): string =>
     `${serviceName(service)}.service.${env.consul.domain}:${env.ports[service]}`;
   return {
-    // Causes come before what depends on them.
+    // List each endpoint before those that depend on it, so that causes precede their effects.
     endpoints: [
       ...env.nodes.map(({ name, tailnetAddress }) => ({
         id: `node:${name}`,

@@ -1,4 +1,4 @@
-/** What the guardian's program is told, as it reads it: milliseconds, since it is plain JavaScript (runtime/guardian). */
+/** Builds the settings passed to the guardian (runtime/guardian). Durations are in milliseconds. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import { entriesFor } from "../../contracts/env";
@@ -37,19 +37,18 @@ export interface GuardianSettings {
   readonly ledger: string;
   readonly alerts: AlertSettings;
   readonly outages: OutageSettings;
-  /** Must respond before the guardian rolls back. Left out once legacy is retired. */
+  /** Legacy's health URL, which must respond before the guardian rolls back. Omitted once legacy is retired. */
   readonly legacyHealthUrl?: string;
-  /** Nomad variable with the backup's outcome, and from when on it is late. */
+  /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
   readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
   readonly backupStream: StreamSettings;
   /**
-   * Jobs of kind system, and how an allocation of one that has failed is brought back: by evaluating the job. In both
-   * modes, since it undoes nothing and moves neither worker nor traffic: it asks Nomad's scheduler to do what the job says
-   * already, as `nomad job eval` does, and for a job that is well, an evaluation changes nothing.
+   * Settings for replacing a system job's failed allocation by forcing an evaluation, as `nomad job eval` does. This
+   * runs in both guardian modes, because it moves neither the worker nor traffic, and has no effect on a healthy job.
    */
   readonly systemJobs: {
     readonly ids: readonly JobName[];
-    /** Names of the app nodes, where the cluster has other clients. */
+    /** Names of the app nodes. Set only in an adopted cluster, which has other clients. */
     readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly firstPauseMs: number;
@@ -57,8 +56,8 @@ export interface GuardianSettings {
     readonly alertAfter: number;
   };
   /**
-   * Jobs that Nomad gives up when a deployment fails and the version before it too, of the same cause: the last version that was
-   * healthy is run again. In both modes, like the former.
+   * Settings for reverting a job to its last healthy version after Nomad has stopped retrying it, which happens when a
+   * deployment and its auto-revert fail for the same reason. This runs in both guardian modes.
    */
   readonly givenUpJobs: {
     readonly ids: readonly JobName[];
@@ -67,10 +66,10 @@ export interface GuardianSettings {
     readonly longestPauseMs: number;
     readonly alertAfter: number;
   };
-  /** Services with several copies, which are spread over the nodes again after one was lost. */
+  /** Settings for rebalancing replicated services across the nodes after a lost node returns. */
   readonly spread: {
     readonly ids: readonly JobName[];
-    /** Names of the app nodes, where the cluster has other clients. */
+    /** Names of the app nodes. Set only in an adopted cluster, which has other clients. */
     readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly settledMs: number;
@@ -81,43 +80,58 @@ export interface GuardianSettings {
   readonly summaryIntervalMs: number;
 }
 
+/** The port, URLs, Consul keys and ledger path that the guardian uses. */
 export interface GuardianPlaces {
   readonly port: Port;
-  /** Base URLs, the gateway's names: what users reach. */
+  /** Base URL of the API. Like `rlService`, it points at the gateway, so probes take the same route as users. */
   readonly api: string;
   readonly rlService: string;
   readonly keys: GuardianSettings["keys"];
-  /** Folder of the guardian's entries in the ledger. */
+  /** Nomad variable prefix of the guardian's ledger entries. */
   readonly ledger: string;
 }
 
-/** A page that is up answers its health at once; the gateway itself tries another copy after two seconds. */
+/**
+ * Timeout of a health probe. A healthy service responds immediately, and the gateway tries another replica after two
+ * seconds.
+ */
 const PROBE_TIMEOUT = Duration.seconds(5);
-/** Reads go to Convex, which may be busy; the app's own proxy would wait for three times as long. */
+/** Timeout of a data read, which goes to Convex and may be slow. The app's own proxy waits three times as long. */
 const READ_TIMEOUT = Duration.seconds(15);
-/** At most this far apart, so a service which is ill is seen to be in half a minute; at least a second, so the guardian is no load. */
+/**
+ * Bounds of the probe interval. The maximum detects an unhealthy service within 30 s; the minimum keeps the load
+ * negligible.
+ */
 const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.seconds(1) };
-/** Up to a thousand rows each time: rarer than probes. */
+/** Bounds of the data read interval. Reads are less frequent than probes, because each fetches up to 1,000 rows. */
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
-/** Entries stay for ever: fifty for a watch, and never more than one a minute or fewer than one an hour. */
+/** Bounds of the interval between ledger summaries. Entries are never deleted, so a watch period gets about 50. */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_A_WATCH = 50;
 
-/** Two small reads a look, and looks go with the rounds; a gateway that is dead is evaluated within ten seconds. */
+/**
+ * Polling interval for system jobs. Each poll is two small reads and runs with a probe round, so a dead gateway is
+ * re-evaluated within ten seconds.
+ */
 const SYSTEM_JOB_LOOK = Duration.seconds(5);
 /**
- * An allocation that was placed anew has pulled its image, passed its hooks and failed in half a minute, if it fails. An image that
- * always fails costs an allocation every ten minutes at last, of those that Nomad keeps for hours.
+ * Backoff between forced evaluations. A failing replacement allocation pulls its image, runs its hooks and fails within
+ * 30 s. At the maximum, a broken image adds one allocation every ten minutes, and Nomad keeps each for hours.
  */
 const EVALUATION_PAUSE = { first: Duration.seconds(30), longest: Duration.minutes(10) };
-/** 30 s, 60 s and 120 s: what has not helped after three and a half minutes needs a person. */
+/**
+ * Number of forced evaluations before an alert. The backoffs of 30, 60 and 120 s add up to three and a half minutes.
+ */
 const ALERT_AFTER_EVALUATIONS = 3;
 
-/** One small read for each job. */
+/** Polling interval for jobs that Nomad has stopped retrying. Each poll is one small read per job. */
 const GIVEN_UP_LOOK = Duration.seconds(10);
-/** What fails again does so in some seconds. A minute at most, so all runs within two of an outage's end. */
+/**
+ * Backoff between reverts. A job that still fails does so within seconds. The one-minute cap gets all jobs running
+ * within two minutes after an outage ends.
+ */
 const REVIVAL_PAUSE = { first: Duration.seconds(15), longest: Duration.minutes(1) };
-/** Some two minutes: what is still away then may need a person, who sees in the alert that it is tried on. */
+/** Number of reverts before an alert, which is about two minutes. The alert says that the guardian keeps retrying. */
 const ALERT_AFTER_REVIVALS = 3;
 
 const COPIED = [
@@ -126,12 +140,15 @@ const COPIED = [
   ["rlService", JOBS.rlService],
 ] as const;
 const SPREAD_LOOK = Duration.seconds(5);
-/** A node that has just come back may go again. */
+/** How long to wait before rebalancing, because a node that has just returned may fail again. */
 const SETTLED = Duration.seconds(15);
-/** The other node may have no room: then nothing is gained by moving them about. */
+/** Maximum backoff between rebalancing attempts. If the other node has no capacity, repeating them gains nothing. */
 const SPREAD_PAUSE = Duration.hours(1);
 
-/** The API is asked for its health and for data, the RL service for its health; runs and retry queue are read once. */
+/**
+ * Samples that one guardian round yields for each trigger. It requests the API's health and data, the RL service's
+ * health, the ingestion runs and the retry queue.
+ */
 const SAMPLES_A_ROUND = {
   apiErrorRatio: 2,
   rlErrorRatio: 1,
@@ -140,7 +157,8 @@ const SAMPLES_A_ROUND = {
 } as const;
 
 /**
- * @throws Error when a trigger's window cannot hold the samples that it needs
+ * Builds the guardian's settings from the environment.
+ * @throws Error if a trigger's window is too short for its minimum number of samples
  */
 export function guardianSettings(env: Environment, places: GuardianPlaces): GuardianSettings {
   const { rollback, watch, guardianMode } = env.cutover;
@@ -226,7 +244,7 @@ function appNodes({ nomad, nodes }: Environment): { readonly nodes?: readonly st
   return nomad.adopt ? { nodes: nodes.map(({ name }) => name) } : {};
 }
 
-/** How often the guardian writes how all triggers stand, whether or not anything changed. */
+/** Returns how often the guardian records the state of all triggers in the ledger, even if nothing has changed. */
 export function guardianSummaryInterval({ cutover }: Environment): Duration {
   return Duration.ms(clamp(cutover.watch.milliseconds / SUMMARIES_A_WATCH, SUMMARY_INTERVAL));
 }
@@ -237,7 +255,10 @@ function trigger({ window, threshold, minimumSamples, missingData }: RollbackTri
   return { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
 }
 
-/** Time between rounds at which the window holds twice the samples that are needed: a round that is late does not make a verdict inconclusive. */
+/**
+ * Returns the round interval, in milliseconds, at which a trigger's window holds twice its minimum samples, so that a
+ * late round does not make the verdict inconclusive.
+ */
 function spacing(
   name: keyof typeof SAMPLES_A_ROUND,
   { window, minimumSamples }: RollbackTrigger,
@@ -265,7 +286,10 @@ function workerSetting(env: Environment, key: string): number {
   return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
 }
 
-/** After how long the app itself gives up on an unfinished run; 0 switches that off there, and then nothing is abandoned. */
+/**
+ * Returns the time after which the app abandons an unfinished ingestion run. If the app's timeout is disabled (0),
+ * returns the watch period, so that no run counts as abandoned.
+ */
 export function runTimeout(env: Environment): Duration {
   const minutes = workerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
   return minutes > 0 ? Duration.minutes(minutes) : env.cutover.watch;

@@ -1,4 +1,7 @@
-/** The cutover's guardian: one small program, delivered with the job, that keeps judging the roll-back triggers. */
+/**
+ * The guardian job. It runs a small program, embedded in the job, that continuously evaluates the cutover's rollback
+ * triggers.
+ */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { ALERT_FIELDS } from "../../contracts/secrets";
@@ -25,7 +28,7 @@ import {
 import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
-/** An outage of ten minutes, and the start after it. */
+/** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
 const LONGEST_OUTAGE = Duration.minutes(15);
 
 export { GUARDIAN_PORT };
@@ -45,7 +48,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
     region: env.nomad.region,
     datacenter: env.nomad.datacenter,
     namespace,
-    // As the gateway: the guardian must not wait for room behind the services that it watches.
+    // Use the gateway's priority, so that the guardian does not wait for capacity behind the services that it monitors.
     priority: PRIORITY.gateway,
     rationale:
       `a round every ${settings.probeIntervalMs / 1000} s, so each window holds twice the samples that its trigger needs; ` +
@@ -65,20 +68,21 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
       ],
       restart: RESTART_THEN_MOVE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
-      // A second guardian does no harm for a while: it writes by check-and-set only.
+      // A temporary second guardian is harmless, because all of its writes use check-and-set.
       disconnect: { replace: true, reconcile: "keep_replacement" },
-      // The guardian brings back jobs that Nomad gives up, but nothing brings back the guardian. An outage during its deploy must not end it.
+      // The guardian restarts jobs that Nomad has stopped retrying, but nothing does that for the guardian. Its
+      // deployment must therefore outlast an outage.
       update: { ...updatePolicy(env), progressDeadline: LONGEST_OUTAGE },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: [
         {
           name: "guardian",
-          // The backend's image is on the nodes already, and has Bun.
+          // The backend image has Bun and is already on the nodes.
           image: imageReference(env.images.backend, lock.backend),
           command: "bun",
           args: ["/local/guardian.mjs", "/local/settings.json"],
           ports: ["metrics"],
-          // The node's own agent, which speaks plain HTTP inside the tailnet.
+          // The node's local Consul agent, which serves plain HTTP inside the tailnet.
           env: { CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}` },
           templates: [
             ...Object.entries(programModules("guardian")).map(([name, data]) => ({
@@ -91,7 +95,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           ...secretAccess(env, JOBS.guardian),
           readsConsul: true,
           callsNomad: true,
-          // Measured under Bun 1.4: 59 MiB after 60 rounds; what it keeps is bounded by the windows.
+          // Measured with Bun 1.4: 59 MiB after 60 rounds. The trigger windows limit how many samples it keeps.
           resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(256) },
           killSignal: "SIGTERM",
           killTimeout: Duration.seconds(10),

@@ -1,7 +1,7 @@
 /**
- * MinIO with Convex's five buckets: one copy, pinned to the node that has its volume.
- * The buckets are versioned: deleted objects stay for the retention time, so a
- * backup always finds the objects that its rows name.
+ * The object store job: a single MinIO server with Convex's five buckets, pinned to the node that has its volume. The
+ * buckets are versioned and keep deleted objects for the retention period, so a backup always finds the objects that
+ * its rows reference.
  */
 import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
@@ -57,7 +57,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       json("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
     ],
     ...secretAccess(env, JOBS.objectstore),
-    // Measured: the client of 2025-08 is killed at 128 MiB, while it asks for a user's policies.
+    // Measured: the 2025-08 release of mc is OOM-killed at 128 MiB while it lists a user's policies.
     resources: { cpuMhz: 100, memory: Size.mebibytes(256) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
@@ -85,16 +85,18 @@ function json(name: string, value: unknown): TemplateSpec {
   return { data: `${JSON.stringify(value, null, 2)}\n`, destination: `local/${name}.json` };
 }
 
-/** Holds one object, which the backup's mirror overwrites every second: so it is not versioned. */
+/**
+ * Bucket for the single marker object that the backup's mirror overwrites every second. It is therefore not versioned.
+ */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
 const BUCKETS_OF_CONVEX = Object.values(CONVEX_BUCKETS).map((bucket) => `arn:aws:s3:::${bucket}`);
 const OBJECTS_OF_CONVEX = BUCKETS_OF_CONVEX.map((bucket) => `${bucket}/*`);
 
 /**
- * Convex's key opens its five buckets and nothing else. It may delete an object, which
- * leaves a marker, but not an object's versions. That needs a Deny statement: in MinIO
- * the right to delete an object includes its versions.
+ * The S3 policy of Convex's key, limited to its five buckets. The key may delete an object, which leaves a delete
+ * marker, but not the object's versions. That needs an explicit Deny, because in MinIO s3:DeleteObject includes
+ * versions.
  */
 export const CONVEX_POLICY = {
   Version: "2012-10-17",
@@ -120,7 +122,10 @@ export const CONVEX_POLICY = {
   ],
 };
 
-/** The backup's key reads objects and their earlier versions, follows MinIO's events, and writes only its marker. */
+/**
+ * The S3 policy of the backup's key: read objects and their versions, listen to MinIO's events, and write only the
+ * marker.
+ */
 export const BACKUP_POLICY = {
   Version: "2012-10-17",
   Statement: [
@@ -130,13 +135,16 @@ export const BACKUP_POLICY = {
       Resource: BUCKETS_OF_CONVEX,
     },
     { Effect: "Allow", Action: ["s3:GetObject", "s3:GetObjectVersion"], Resource: OBJECTS_OF_CONVEX },
-    // MinIO has no narrower resource for one ordered subscription to several buckets.
+    // MinIO offers no narrower resource for one ordered subscription to several buckets.
     { Effect: "Allow", Action: ["s3:ListenNotification"], Resource: ["arn:aws:s3:::*"] },
     { Effect: "Allow", Action: ["s3:PutObject"], Resource: [`arn:aws:s3:::${MARKER_BUCKET}/*`] },
   ],
 };
 
-/** Removes a version `retention` after it was replaced or deleted, and then the marker that is left alone. */
+/**
+ * Returns the bucket lifecycle configuration. It removes a version `retention` after it was replaced or deleted, and
+ * then the orphaned delete marker.
+ */
 export function lifecycle(retention: Duration) {
   return {
     Rules: [
@@ -151,19 +159,14 @@ export function lifecycle(retention: Duration) {
   };
 }
 
-/** Refuses an empty volume unless it is the first boot: an empty one means the wrong disk. */
+/** MinIO's entrypoint script. It refuses an empty volume, which indicates the wrong disk, except on the first boot. */
 const START = `#!/bin/sh
 set -eu
 ${OBJECTSTORE_VOLUME_GUARD}
 exec ${OBJECT_SERVER} server /data
 `;
 
-/**
- * Makes Convex's versioned buckets, the marker's bucket, and the users of Convex and of the backup
- * with a policy each. Safe to repeat: it updates what an earlier version made. Keys go through
- * standard input, never through arguments. The script uses no grep: the official
- * image has none.
- */
+/** The poststart script that creates or updates MinIO's buckets, users and policies. */
 export const BUCKETS = `#!/bin/sh
 set -eu
 tries=0

@@ -1,16 +1,19 @@
-/** Timings that several jobs share, each with its reason. */
+/** Restart, reschedule and update policies and timings that several jobs share. */
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { DisconnectPolicy, ReschedulePolicy, RestartPolicy, UpdatePolicy } from "../nomad/spec";
 
 /**
- * Time between leaving service discovery and the stop signal. The gateway asks
- * Consul every second and holds an answer for one: five seconds leave room for
- * both, and replacing backends failed no request in 6,690 with it (measured).
+ * Delay between deregistering a service and sending the stop signal. The gateway queries Consul every second and caches
+ * the result for one more, and five seconds cover both. Measured: 0 of 6,690 requests failed while backends were
+ * replaced.
  */
 export const SHUTDOWN_DELAY = Duration.seconds(5);
 
-/** Stateless services: three quick tries on this node, then another node. A crash loop is the node's fault as often as the program's. */
+/**
+ * Restart policy for stateless services: three quick attempts, then reschedule on another node. A crash loop is caused
+ * by the node as often as by the program.
+ */
 export const RESTART_THEN_MOVE: RestartPolicy = {
   attempts: 3,
   interval: Duration.minutes(5),
@@ -18,7 +21,7 @@ export const RESTART_THEN_MOVE: RestartPolicy = {
   mode: "fail",
 };
 
-/** Jobs that can run on one node only: restarted there for ever. */
+/** Restart policy for jobs that can run on only one node: restart there indefinitely. */
 export const RESTART_FOR_EVER: RestartPolicy = {
   attempts: 5,
   interval: Duration.minutes(5),
@@ -26,7 +29,10 @@ export const RESTART_FOR_EVER: RestartPolicy = {
   mode: "delay",
 };
 
-/** A periodic run: Postgres, MinIO or the registry may be restarting; what still fails after a minute is left to the next run. */
+/**
+ * Restart policy for periodic jobs. It retries for a minute, in case Postgres, MinIO or the registry is restarting, and
+ * then leaves the work to the next run.
+ */
 export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
   attempts: 2,
   interval: Duration.minutes(10),
@@ -35,9 +41,9 @@ export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
 };
 
 /**
- * For jobs that can run on one node only. While the node is out of reach, the job counts
- * as running, and goes on undisturbed when the node comes back. Without this policy, a
- * network gap of ten seconds would restart the job. After a day the operator decides.
+ * Disconnect policy for jobs that can run on only one node. While the node is unreachable, the allocation counts as
+ * running, and it continues when the node reconnects. Without this policy, a ten-second network partition would restart
+ * the job. After a day the allocation is marked lost, and the operator decides what to do.
  */
 export const STAYS_WHERE_IT_IS: DisconnectPolicy = {
   replace: false,
@@ -45,7 +51,10 @@ export const STAYS_WHERE_IT_IS: DisconnectPolicy = {
   lostAfter: Duration.hours(24),
 };
 
-/** Without limit, at most a minute apart: an outage of an hour must not leave the app down after it. */
+/**
+ * Reschedule policy with unlimited attempts, at most a minute apart, so that the app recovers even after an hour-long
+ * outage.
+ */
 export const RESCHEDULE_WITHOUT_LIMIT: ReschedulePolicy = {
   delay: Duration.seconds(5),
   delayFunction: "exponential",
@@ -53,12 +62,12 @@ export const RESCHEDULE_WITHOUT_LIMIT: ReschedulePolicy = {
 };
 
 /**
- * Healthy for ten seconds means two rounds of checks, one every five. The environment sets
- * how long an allocation may take to become healthy, its image pull included.
+ * Returns the default update policy. An allocation must stay healthy for ten seconds, which is two health checks. The
+ * environment sets how long it may take to become healthy, including the image pull.
  *
- * Without a progress deadline, the first allocation that does not become healthy fails the
- * deployment, and the job goes back to its last stable version. With one, Nomad would retry
- * a bad image until the deadline, which could not be shorter than the longest drain.
+ * The progress deadline is disabled, so the first unhealthy allocation fails the deployment and the job reverts to its
+ * last stable version. With a deadline, Nomad would retry a bad image until it expired, and it could not be shorter
+ * than the longest drain.
  */
 export function updatePolicy({ rollout }: Pick<Environment, "rollout">): UpdatePolicy {
   return {
@@ -70,12 +79,15 @@ export function updatePolicy({ rollout }: Pick<Environment, "rollout">): UpdateP
 }
 export const MIN_HEALTHY_TIME = Duration.seconds(10);
 
-/** Every five seconds: a failed allocation leaves service discovery after one missed check, before most callers notice. */
+/** Health check interval. One failed check removes an allocation from service discovery, before most callers notice. */
 export const CHECK_INTERVAL = Duration.seconds(5);
 export const CHECK_TIMEOUT = Duration.seconds(3);
 
-/** A service that fails its checks for this long hangs, and is restarted. By itself a failed check only takes it out of service discovery. */
+/**
+ * How long a health check may fail before the task is considered hung and restarted. Until then, it is only removed
+ * from service discovery.
+ */
 export const HANGS_AFTER = Duration.minutes(2);
 
-/** Jobs, by what must be placed first when room is short. 100 is the most. */
+/** Nomad job priorities, up to 100. Jobs with a higher priority are placed first when capacity is short. */
 export const PRIORITY = { worker: 90, dataPlane: 80, gateway: 75, app: 60, backup: 50, images: 20 } as const;

@@ -1,4 +1,4 @@
-/** Postgres: one copy, pinned to the node that has its volume. */
+/** The Postgres job: a single server, pinned to the node that has its volume. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { secretFor } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
@@ -12,25 +12,30 @@ import { secretAccess, secretSyntax } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
-/** Database of the app's own Postgres client. */
+/** Name of the database that the app connects to directly, without Convex. */
 export const APP_DATABASE = "gvfx";
 export const CONVEX_ROLE = "convex";
 export const APP_ROLE = "gvfx";
-/** Copies the whole cluster over the replication protocol, and may do nothing else: it reads no table. */
+/** The Postgres role for backups. It may only use the replication protocol, and cannot query any table. */
 export const BACKUP_ROLE = "gvfx_backup";
 /** The replication slot that retains WAL for the receiver (runtime/wal-receiver.sh). */
 export const WAL_SLOT = "gvfx_wal";
-/** With a stream's id, the name of the slot that labels the stream's data folder. It retains no WAL. */
+/** Prefix of the replication slot that labels a data directory with its stream's ID. That slot retains no WAL. */
 export const STREAM_SLOT_PREFIX = "gvfx_stream_";
 
-/** By which the app's own Postgres client connects. @param password as it stands in a URL */
+/**
+ * Returns the connection URL of the app's database.
+ * @param password already percent-encoded
+ */
 export function appDatabaseUrl(env: Environment, password: string): string {
   return `postgres://${APP_ROLE}:${password}@${serviceName("postgres")}.service.${env.consul.domain}:${env.ports.postgres}/${APP_DATABASE}`;
 }
 
 /**
- * The same, made from the stored password: the path of TIMESCALE_URL has the exchange's API keys.
- * @param variable that is given the address @param options of the client, "?sslmode=disable"
+ * Returns a template that builds the app's database URL from the stored password. It avoids reading TIMESCALE_URL,
+ * whose secret path also holds the exchange's API keys.
+ * @param variable name of the environment variable that receives the URL
+ * @param options query string for the client, such as "?sslmode=disable"
  */
 export function appDatabaseTemplate(env: Environment, job: JobName, variable: string, options = ""): TemplateSpec {
   const { path, field } = secretFor(job, "APP_DB_PASSWORD");
@@ -44,18 +49,18 @@ export function appDatabaseTemplate(env: Environment, job: JobName, variable: st
   };
 }
 
-/** Convex names its database after its instance, with - turned into _. */
+/** Returns the name of Convex's database, which is the instance name with each - replaced by _. */
 export function convexDatabase(instance: string): string {
   return instance.replace(/-/g, "_");
 }
 
-/** What the continuous backup needs of the server. */
+/** Returns the Postgres server arguments that the continuous backup needs. */
 export function walArguments(maxSlotWal: Size): string[] {
   return [
-    // A stopped receiver loses its slot before it fills the disk.
+    // Invalidate a stopped receiver's slot before its WAL fills the disk.
     "-c",
     `max_slot_wal_keep_size=${maxSlotWal.mib}MB`,
-    // Full-page images are the part of the WAL that grows with the database's size rather than with the writes.
+    // Compress full-page images, the part of the WAL that grows with the database's size instead of the write volume.
     "-c",
     "wal_compression=on",
   ];
@@ -90,7 +95,8 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     ],
     ...secretAccess(env, JOBS.postgres),
     resources: env.resources.postgres,
-    // SIGINT is Postgres' fast shutdown: clients are disconnected and a checkpoint is written. SIGTERM would wait for every client.
+    // SIGINT triggers Postgres' fast shutdown, which disconnects clients and writes a checkpoint. SIGTERM would wait
+    // for every client.
     killSignal: "SIGINT",
     killTimeout: env.dataPlane.killTimeout,
     mount: { volume: "data", destination: "/var/lib/postgresql/data" },
@@ -141,11 +147,11 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
 }
 
 /**
- * Who may connect. Outside the volume: the image writes its own only at a first
- * boot, and without a line for replication from another machine, so a volume
- * which exists already could not be backed up. Inside the container the image's own
- * start-up is trusted. For databases the word "all" does not include replication:
- * the backup's role copies the cluster, and connects to no database.
+ * The contents of pg_hba.conf. It is kept outside the volume, because the image writes its own file only on the first
+ * boot and without an entry for remote replication, so an existing volume could not be backed up.
+ *
+ * Local connections are trusted, for the image's startup scripts. The database keyword "all" excludes replication, so
+ * the backup role can replicate but cannot connect to any database.
  */
 export const HBA = `local all all trust
 host all ${BACKUP_ROLE} all reject
@@ -153,7 +159,10 @@ host all all all scram-sha-256
 host replication ${BACKUP_ROLE} all scram-sha-256
 `;
 
-/** Refuses an empty volume unless it is the first boot: an empty one means the wrong disk, and would become an empty database. */
+/**
+ * Returns Postgres' entrypoint script.
+ * @param store name of the secret store, for messages
+ */
 const startScript = (store: string): string => `#!/bin/bash
 set -euo pipefail
 ${POSTGRES_VOLUME_GUARD}
@@ -170,8 +179,9 @@ exec docker-entrypoint.sh "$@"
 `;
 
 /**
- * Each process of the app runs CREATE ... IF NOT EXISTS on first use. When two do so at once, Postgres fails one with a
- * duplicate key, and that process repeats the error until it restarts, while /health answers 200. This makes them take turns.
+ * SQL for an event trigger that serializes CREATE TABLE and CREATE INDEX. Each app process runs CREATE ... IF NOT
+ * EXISTS on first use. If two do so concurrently, one fails with a duplicate key error, and repeats that error until it
+ * restarts while /health still returns 200.
  */
 const SERIALIZE_DDL = `CREATE SCHEMA IF NOT EXISTS gvfx_platform;
 CREATE OR REPLACE FUNCTION gvfx_platform.serialize_ddl() RETURNS event_trigger LANGUAGE plpgsql SET search_path = pg_catalog
@@ -179,7 +189,7 @@ CREATE OR REPLACE FUNCTION gvfx_platform.serialize_ddl() RETURNS event_trigger L
 SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN (''CREATE TABLE'', ''CREATE INDEX'') EXECUTE FUNCTION gvfx_platform.serialize_ddl()'
   WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
 
-/** Creates the roles and databases, and sets their passwords to the stored ones. Safe to repeat. Passwords go through psql variables, never through arguments. */
+/** The poststart script that creates the roles and databases, and sets the roles' passwords to the stored ones. */
 export const ROLES = `#!/bin/bash
 set -euo pipefail
 export PGPASSWORD="$POSTGRES_PASSWORD"

@@ -1,15 +1,13 @@
 /**
- * Every image of the platform on every app node before it is needed, so a
- * failover starts a container instead of waiting for a registry.
+ * The job that pre-pulls every platform image onto every app node, so that a failover does not wait for a registry.
+ * This includes the images of pinned jobs, which move to the other node when `dataPlane.node` is changed after a node
+ * loss.
  *
- * All of them on each: what is pinned to a node today runs on the other one after
- * `dataPlane.node` was changed, which is when that node is lost.
+ * The job is periodic, although one pull after each deploy would suffice, because:
+ * - Nomad garbage-collects a finished batch job after four hours, and Terraform would then plan to recreate it.
+ * - Unused images are removed after Nomad's image delay or manually, and a node that was down misses a pull.
  *
- * Periodic, though once after a deploy would do for the pull: Nomad forgets a batch
- * job that has ended after four hours, and Terraform would plan to make it again; an
- * image that nothing runs is removed after the image delay, or by hand, and a node
- * that was away comes back without it. A run that finds its image is a container
- * that ends at once.
+ * If an image is already present, its container exits immediately.
  */
 import { imageReference, imageRolesOf, type ImageLock, type ImageRole } from "../../contracts/images";
 import { JOBS } from "../../contracts/services";
@@ -19,12 +17,21 @@ import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
-/** Bounds how long a new image is on the nodes of its deploy alone. Each run leaves one ended allocation an image and node, of which a node keeps 50. */
+/**
+ * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. Each run leaves
+ * one finished allocation per image and node, and a node keeps 50.
+ */
 const INTERVAL = Duration.hours(1);
-/** A run starts two dozen containers at once, which stalls a lab: its machines share one host. `lab up` pulls the images itself. */
+/**
+ * Time between pre-pull runs in a lab. A run starts two dozen containers at once, which stalls the lab's single host,
+ * and `lab up` pulls the images anyway.
+ */
 const LAB_INTERVAL = Duration.days(1);
 
-/** The largest image, with the ML parts, is some 4 GB: at 20 Mbit/s a good 27 minutes. Docker keeps the layers that it has, so another try goes on from there. */
+/**
+ * Image pull timeout. The largest image, with the ML libraries, is about 4 GB: 27 minutes at 20 Mbit/s. Docker keeps
+ * completed layers, so a retry resumes from them.
+ */
 const PULL_LIMIT = Duration.minutes(30);
 
 export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
@@ -53,7 +60,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** Each reference once, under the first role that has it. */
+/** Returns each distinct image reference once, with the first role that uses it. */
 function distinctImages(env: Environment, lock: ImageLock): readonly [Pulled, ...Pulled[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageReference(env.images[role], lock[role]) }));
   const [first, ...others] = all.filter(
@@ -72,13 +79,13 @@ function pull({ role, image }: Pulled): TaskSpec {
     name: role.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`),
     image,
     imagePullTimeout: PULL_LIMIT,
-    // Every image of the platform has a shell; none of their programs may start here.
+    // Override the entrypoint so that the image's program never starts. Every platform image has a shell.
     entrypoint: ["/bin/sh", "-c"],
     args: ["exit 0"],
-    // What runc itself needs before the shell starts counts towards the limit.
+    // The memory that runc uses before the shell starts counts towards the limit.
     resources: { cpuMhz: 20, memory: Size.mebibytes(32) },
     killSignal: "SIGTERM",
-    // It ends by itself.
+    // The task exits by itself, so a short kill timeout is enough.
     killTimeout: Duration.seconds(5),
     dnsServer: NODE_TAILNET_ADDRESS,
   };

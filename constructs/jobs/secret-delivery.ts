@@ -5,7 +5,10 @@ import type { Environment } from "../../environments/schema";
 import type { JobSpec } from "../nomad/spec";
 import { secretSyntax, type SecretSyntax } from "./secret-syntax";
 
-/** @throws ProblemError that lists every secret which no template of its job reads */
+/**
+ * Checks that each job has a template for every secret that it is declared to read.
+ * @throws ProblemError that lists every undelivered secret
+ */
 export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec[]): void {
   const withheld = withheldSecrets(env);
   const undelivered = jobs.flatMap((job) => {
@@ -26,7 +29,7 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
   );
 }
 
-/** Secrets of features that the environment turns off. */
+/** Returns the secret fields that are not delivered because the environment disables their feature. */
 function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
   return backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
 }

@@ -1,4 +1,4 @@
-/** What the jobs that keep data have in common: one copy, on the data node, restarted there for ever. */
+/** Shared settings of the stateful jobs: a single allocation on the data node, restarted there indefinitely. */
 import type { JobName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -6,10 +6,13 @@ import { notOnWitness, onNode } from "../nomad/placement";
 import type { JobSpec, PortSpec, ServiceSpec, SingletonGroup, TaskSpec } from "../nomad/spec";
 import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS, updatePolicy } from "./policies";
 
-/** A database replays its log first, and no better version is there to go back to: a short deadline would only fail the deploy. */
+/**
+ * Minimum healthy deadline of a stateful job. A database must replay its log first, and reverting would not help, so a
+ * short deadline would only fail the deploy.
+ */
 const LEAST_DEADLINE = Duration.minutes(5);
 
-/** How long a job that keeps data, or otherwise starts slowly, may take to become healthy. */
+/** Returns how long a stateful or otherwise slow-starting job may take to become healthy. */
 export function statefulDeadline({ rollout }: Pick<Environment, "rollout">): Duration {
   return LEAST_DEADLINE.isLongerThan(rollout.healthyDeadline) ? LEAST_DEADLINE : rollout.healthyDeadline;
 }
@@ -24,6 +27,7 @@ interface StatefulJob {
   readonly tasks: readonly [TaskSpec, ...TaskSpec[]];
 }
 
+/** Builds a singleton job that is pinned to the data node. */
 export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
   return {
     id: job.id,
@@ -42,7 +46,7 @@ export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
-      // There is nobody to drain to; a second is enough for the name to go before the server does.
+      // There is no other replica to drain to. One second is enough to deregister the service before the server stops.
       shutdownDelay: Duration.seconds(1),
       ...(job.volume ? { volume: job.volume } : {}),
       tasks: job.tasks,

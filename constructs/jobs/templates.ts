@@ -1,4 +1,4 @@
-/** Templates that a task renders through its workload identity: secrets, and settings from Nomad variables. */
+/** Nomad templates that render secrets and Nomad variables into a task's environment, using its workload identity. */
 import { createHash } from "node:crypto";
 import type { EnvSpec } from "../../contracts/env";
 import { secretFor, type Secret } from "../../contracts/secrets";
@@ -9,8 +9,8 @@ import { stableJson } from "../nomad/render";
 import { secretSyntax, vaultSyntax, type SecretSyntax } from "./secret-syntax";
 
 /**
- * A template that turns secrets into environment variables. An optional
- * field that the store does not have is left out: the app refuses empty values.
+ * Returns a template that renders secrets as environment variables. An optional field that is absent from the store is
+ * omitted, because the app rejects empty values.
  * @param store the environment, or the path of a Vault mount
  */
 export function secretEnvTemplate(
@@ -32,12 +32,12 @@ export function secretEnvTemplate(
 }
 
 function envLine(syntax: SecretSyntax, { field, required }: Secret): string {
-  // A required field that is absent must stop the render (ErrMissingKey), not start the app without it.
+  // A missing required field must fail the render (ErrMissingKey), so that the app does not start without it.
   if (required) return `${field}={{ ${syntax.required(field)} | toJSON }}`;
   return `{{ if ${syntax.optional(field)} }}${field}={{ ${syntax.optional(field)} | toJSON }}{{ end }}`;
 }
 
-/** A template that turns the keys of Nomad variables into environment variables. */
+/** Returns a template that renders the items of Nomad variables as environment variables. */
 export function variableEnvTemplate(env: EnvSpec, destination = "local/variables.env"): TemplateSpec {
   const byPath = new Map<string, string[]>();
   for (const [key, source] of Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -50,21 +50,22 @@ export function variableEnvTemplate(env: EnvSpec, destination = "local/variables
   return { data: `${blocks.join("\n")}\n`, destination, asEnv: true };
 }
 
-/** The literal part of an environment. */
+/** Returns the environment variables that have literal values. */
 export function literalEnv(env: EnvSpec): Record<string, string> {
   return Object.fromEntries(
     Object.entries(env).flatMap(([key, source]) => (source.from === "value" ? [[key, source.value]] : [])),
   );
 }
 
+/** Returns the names of the environment variables that come from the secret store. */
 export function secretFields(env: EnvSpec): string[] {
   return Object.entries(env).flatMap(([key, source]) => (source.from === "secret" ? [key] : []));
 }
 
 /**
- * Hash of what a job reads from variables, for its meta: a changed catalog or
- * tuning is then a changed job, and rolls out by canary like any other change.
- * SHA-256, first 16 hex digits: enough to tell revisions apart.
+ * Returns a hash of the values that a job reads from Nomad variables. It goes into the job's meta, so a catalog or
+ * tuning change alters the job and rolls out with a canary. The first 16 hex digits of SHA-256 are enough to
+ * distinguish revisions.
  */
 export function variablesHash(env: EnvSpec): string {
   const read = Object.fromEntries(Object.entries(env).filter(([, source]) => source.from === "variable"));

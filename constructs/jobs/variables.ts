@@ -1,4 +1,4 @@
-/** The market catalog and each service's tuning as Nomad variables. */
+/** Stores the market catalog and each service's tuning as Nomad variables. */
 import { Variable } from "@cdktf/provider-nomad/lib/variable";
 import { Construct } from "constructs";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../contracts/variables";
@@ -6,7 +6,7 @@ import type { Environment } from "../../environments/schema";
 import { marketVariableItems, tuningValues } from "./app-environment";
 
 export class AppVariables extends Construct {
-  /** For dependsOn: a template that reads a missing variable blocks its task. */
+  /** The variable resources, for use in `dependsOn`: a template that reads a missing variable blocks its task. */
   readonly resources: Variable[];
 
   constructor(scope: Construct, id: string, props: { readonly environment: Environment }) {
@@ -20,7 +20,7 @@ export class AppVariables extends Construct {
     });
     const tuning = TUNED_SERVICES.flatMap((service) => {
       const items = tuningValues(environment, service);
-      // Nomad refuses an empty variable, and no template reads it then.
+      // Skip a service without tuning: Nomad rejects an empty variable, and no template would read it.
       return Object.keys(items).length === 0
         ? []
         : [new Variable(this, `tuning-${service}`, { namespace, path: tuningVariable(service), items })];

@@ -1,4 +1,4 @@
 import { programText } from "./program";
 
-/** The worker lease's program, one file. */
+/** Source text of the worker lease program, bundled into one file. */
 export const WORKER_LEASE_SOURCE: string = programText("worker-lease.mjs");

@@ -1,4 +1,4 @@
-/** The worker: the one process that ingests and reconciles. It places no orders. */
+/** The worker job: the single process that ingests market data and reconciles. It places no orders. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";
@@ -12,14 +12,20 @@ import { CHECK_INTERVAL, CHECK_TIMEOUT, HANGS_AFTER, PRIORITY, updatePolicy } fr
 import { variablesHash } from "./templates";
 import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
 
-/** At once: that there are never two is the lease's business, and a copy that waits for it costs nothing. Not 0: a program that cannot start would be tried without a pause. */
+/**
+ * Delay before the worker is restarted. It can be short, because the lease prevents a second worker and waiting for the
+ * lease is free. It is not 0, which would retry a broken program in a tight loop.
+ */
 const AGAIN = Duration.seconds(1);
-/** Then it is this node's trouble or the version's: it moves, and a deployment fails and goes back within seconds instead of at its deadline. */
+/**
+ * Failures per minute after which the node or the version is presumed faulty. The worker is then rescheduled, and a
+ * deployment reverts within seconds instead of at its deadline.
+ */
 const FAILURES_A_MINUTE = 5;
 
 /**
- * Two layers (docs/design/worker.md, docs/decisions/0003). Nomad sees to it that somewhere
- * there is one, quickly and without limit; the lease sees to it that only one runs.
+ * Builds the worker job. Nomad ensures that at least one worker is running, by replacing it quickly and without limit.
+ * The lease ensures that at most one is active. See docs/design/worker.md and docs/decisions/0003.
  */
 export function workerJob(env: Environment, lock: ImageLock): JobSpec {
   const variables = appEnvironment(env, "worker");
@@ -30,7 +36,8 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
     region: env.nomad.region,
     datacenter: env.nomad.datacenter,
     namespace: env.nomad.namespace,
-    // The first to be placed when a node is lost and room is short; preemption is off everywhere, since a preempted worker is replaced without waiting for it.
+    // The worker is placed first when a node is lost and capacity is short. Preemption is disabled cluster-wide,
+    // because Nomad replaces a preempted worker without waiting for it to stop.
     priority: PRIORITY.worker,
     rationale:
       `restarted after ${AGAIN}, and rescheduled without limit after ${FAILURES_A_MINUTE} failures in a minute: ` +
@@ -43,7 +50,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       name: "worker",
       constraints: onAppNodes(env),
       ports: [{ label: "metrics", to: LEASE_PORT }],
-      // Standing by is healthy: else no deployment would succeed while legacy owns the worker.
+      // A worker on standby counts as healthy. Otherwise no deployment could succeed while legacy owns the worker.
       services: [
         {
           name: serviceName("worker"),
@@ -53,12 +60,14 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
         },
       ],
       restart: { attempts: FAILURES_A_MINUTE, interval: Duration.minutes(1), delay: AGAIN, mode: "fail" },
-      // Constant: nothing is gained by waiting longer each time. Five seconds are the least that Nomad takes.
+      // Use a constant delay, because backing off gains nothing. Five seconds is Nomad's minimum.
       reschedule: { delay: Duration.seconds(5), delayFunction: "constant" },
-      // Replaced as soon as its node is lost: the replacement stands by until the lease is free. The one that comes back later was told to stop, so the replacement is kept.
+      // Replace the worker as soon as its node is lost; the replacement waits on standby until the lease is free. Keep
+      // the replacement when the node returns, because the original has been told to stop.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
-      // Nobody calls it, so nobody has to learn that it goes. Not 0, at which Nomad warns; the worker runs on meanwhile, so a second costs no gap.
+      // The worker has no callers, so it needs no delay, but Nomad warns about 0. It keeps running during this second,
+      // so no data is missed.
       shutdownDelay: Duration.seconds(1),
       tasks: [
         {
@@ -68,14 +77,15 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           ports: ["metrics"],
           ...app,
           templates: [...app.templates, ...leaseTemplates(env)],
-          // For the token of its role: the lease's key, its sessions, and the owner to read.
+          // The lease program needs the role's Consul token to write the lease key, create sessions and read the owner
+          // key.
           readsConsul: true,
           resources: env.resources.worker,
           killSignal: "SIGTERM",
           killTimeout,
           ...toExchange(env),
           dnsServer: NODE_TAILNET_ADDRESS,
-          // Reaps what the worker leaves behind, so the lease program finds only what lives.
+          // The init process reaps the worker's orphans, so that the lease program sees no zombie processes.
           init: true,
         },
       ],

@@ -1,4 +1,4 @@
-/** Prometheus with a month of history and its screen, and beside it what asks Postgres. */
+/** The metrics job: Prometheus with a month of history, the dashboard that it serves, and a Postgres exporter. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { imageReference, type ImageLock } from "../../contracts/images";
@@ -30,7 +30,7 @@ import { screen } from "./screen";
 const PROMETHEUS = port(9090);
 const EXPORTER = port(9187);
 const DISK = Size.gibibytes(3);
-/** Beside it: what was not written into a block yet. */
+/** Prometheus' retention size. It is below the disk size, to leave room for samples that are not yet in a block. */
 const KEPT_BYTES = "2500MB";
 
 export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
@@ -46,7 +46,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       kind: "singleton",
       name: "metrics",
       constraints: onAppNodes(env),
-      // Not a constraint: after a node is lost, the data node is the only one left.
+      // Use an affinity instead of a constraint, because the data node may be the only node left.
       avoidsNode: env.dataPlane.node,
       ports: [
         { label: "screen", to: PROMETHEUS, static: env.metrics?.port ?? PROMETHEUS },
@@ -69,9 +69,9 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
-      // Before it starts, it copies its history or pulls its images onto a replaced node.
+      // Allow time to migrate the history, or to pull the images onto a replaced node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
-      // Nomad warns at 0.
+      // Nomad warns about a shutdown delay of 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [prometheus(env, lock), exporter(env, lock)],
     },
@@ -93,7 +93,7 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...COMMON,
     name: "prometheus",
-    // Nomad gives the token of the task's role to root alone.
+    // Only root can read the Consul token file that Nomad writes.
     user: "root",
     image: imageReference(env.images.prometheus, lock.prometheus),
     entrypoint: ["/bin/prometheus"],
@@ -115,7 +115,7 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
       ...Object.entries(files).map(([name, text]) => asItIs(name, text)),
     ],
     readsConsul: true,
-    // With the exporter at most 256 MiB: 91 and 15 were seen.
+    // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB.
     resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
   };
 }
@@ -126,14 +126,16 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
     entrypoint: ["/bin/postgres_exporter"],
-    // Versions before 0.20 read this; 0.20 replaced the matching flag with one that they reject.
+    // Exporter versions before 0.20 read this variable. The equivalent flag is unusable: 0.20 replaced it with one that
+    // they reject.
     env: { PG_EXPORTER_DISABLE_SETTINGS_METRICS: "true" },
     // The wal collector needs pg_monitor, which the app's role must not have.
     args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],
     ports: ["postgres"],
     templates: [
       asItIs("queries.json", stableJson(exporterQueries(env), 2)),
-      // Its client asks for TLS otherwise, which the platform's Postgres has not: the tailnet encrypts.
+      // Disable TLS, which the exporter requires by default. The platform's Postgres has none, because the tailnet
+      // encrypts.
       appDatabaseTemplate(env, JOBS.metrics, "DATA_SOURCE_NAME", "?sslmode=disable&default_transaction_read_only=on"),
     ],
     ...secretAccess(env, JOBS.metrics),
@@ -141,12 +143,15 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-/** Prometheus has templates of its own, which are not Nomad's. */
+/**
+ * Returns a template that renders `text` verbatim. It escapes `{{`, so that Nomad does not evaluate Prometheus' own
+ * templates.
+ */
 function asItIs(name: string, text: string): TemplateSpec {
   return { data: `${text.replaceAll("{{", '{{ "{{" }}')}\n`, destination: `local/${name}` };
 }
 
-/** Paths of the dashboard's page and chart library, by their names on the node. */
+/** Returns the source paths of the dashboard's files and its chart library, keyed by their file names on the node. */
 export function screenSources(): Readonly<Record<string, string>> {
   const own = join(SOURCES, "runtime/screen");
   const library = join(require.resolve("uplot"), "..");
@@ -156,7 +161,7 @@ export function screenSources(): Readonly<Record<string, string>> {
       .sort()
       .map((name) => [name, join(own, name)]),
     ...["uPlot.iife.min.js", "uPlot.min.css"].map((name) => [name, join(library, name)]),
-    // Its license asks for its text beside every copy.
+    // uPlot's license requires its text to be included with every copy.
     ["LICENSE.uPlot", join(library, "../LICENSE")],
   ]);
 }

@@ -1,14 +1,19 @@
-/** What is asked of Prometheus, under the names that the screen and the alerts share. */
+/** PromQL expressions shared by the dashboard and the alerts, and the SQL queries of the Postgres exporter. */
 import { allPairs, FEED_NAMES, FEED_RECORDS, mayBeEmpty } from "../../contracts/markets";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 
-/** Answers of a gateway that were errors of the platform, as a part of all of them. */
+/** PromQL for the fraction of gateway requests that returned a 5xx status in the last five minutes. */
 export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code="5xx"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m]))`;
+/** PromQL for the outages that the guardian reports, by finding. */
 export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
+/** PromQL that is 1 for the node on which the worker is active. */
 export const WORKER_RUNS = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
 
-/** A question to the app's Postgres, and what its columns are. Those that are no label are numbers. */
+/**
+ * A SQL query that the exporter runs on the app's database. Each result column is either a label or a gauge
+ * (`numbers`).
+ */
 export interface Question {
   readonly name: string;
   readonly sql: string;
@@ -16,7 +21,7 @@ export interface Question {
   readonly numbers: readonly string[];
 }
 
-/** Of candles, shortest first, as Postgres names them. */
+/** Postgres interval units for the suffixes of candle intervals, shortest first. */
 const UNITS = { m: "minutes", h: "hours", d: "days", w: "weeks", M: "months" } as const;
 type Unit = keyof typeof UNITS;
 const ORDER = Object.keys(UNITS);
@@ -35,13 +40,16 @@ function shortest(intervals: readonly string[]): { readonly interval: string; re
 
 const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
-/** What nobody else measures: the app has no metrics of its feeds and orders. Each finds its rows by an index. */
+/**
+ * Returns the exporter's queries for database, feed and order metrics, which the app does not expose itself. Each query
+ * uses an index.
+ */
 export function questions({ markets, coverage, tuning }: Environment): Question[] {
   const pairs = (markets.bingxOverride ?? allPairs(markets)).filter((pair) => !mayBeEmpty(pair));
   const candles = shortest(coverage.intervals);
   const newest = FEED_NAMES.map((feed) => {
     const { table, time } = FEED_RECORDS[feed];
-    // A candle is as young as its end.
+    // A candle's age is measured from the end of its interval.
     const only = feed === "candles" ? ` AND interval = ${literal(candles.interval)}` : "";
     const more = feed === "candles" ? ` + interval ${literal(candles.length)}` : "";
     return `SELECT ${literal(feed)} AS feed, pair, (SELECT max(${time})${more} FROM ${table} t WHERE t.pair = p.pair${only}) AS newest FROM pairs p`;
@@ -70,7 +78,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
       ? [
           {
             name: "gvfx_orders",
-            // "failed" is reported even at 0: a series that begins at 1 shows no increase.
+            // Report "failed" even when its count is 0, because a series that begins at 1 shows no increase.
             sql: "SELECT status, count(id) AS count FROM trade_executions FULL JOIN (VALUES ('failed')) AS known (status) USING (status) GROUP BY status",
             labels: ["status"],
             numbers: ["count"],
@@ -80,7 +88,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
   ];
 }
 
-/** As postgres_exporter takes them. */
+/** Returns the queries in the format of postgres_exporter's query file. */
 export function exporterQueries(env: Environment): object {
   const column = (usage: "LABEL" | "GAUGE") => (name: string) => ({ [name]: { usage, description: name } });
   return Object.fromEntries(

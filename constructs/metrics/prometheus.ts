@@ -1,20 +1,28 @@
-/** Prometheus' configuration: whom it asks, found by the catalog of Consul through its DNS, and whom it tells. */
+/**
+ * Prometheus' configuration. It discovers its scrape targets and its alert receiver, the guardian, through Consul DNS.
+ */
 import { CLUSTER_PORTS, MEASURED, serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
-/** What one looks for at night lasts minutes; the guardian looks every few seconds at what must not. */
+/**
+ * Scrape, evaluation and DNS refresh interval. Incidents last minutes, and the guardian checks urgent conditions every
+ * few seconds.
+ */
 const EVERY = "15s";
-/** Nomad writes the token of the task's own role there. */
+/** Path to which Nomad writes the task's Consul token. */
 const TOKEN = "/secrets/consul_token";
 
-/** @param agent address of the node's Consul agent, as the template writes it */
+/**
+ * Returns Prometheus' configuration.
+ * @param agent template expression for the address of the node's Consul agent
+ */
 export function prometheusConfig(env: Environment, agent: string): object {
   const { domain } = env.consul;
   const nodes = [...env.nodes, env.witness].map(({ name }) => name);
   const found = (service: string) => [
     { names: [`${service}.service.${domain}`], type: "SRV", refresh_interval: EVERY },
   ];
-  // Consul's answer names a service's address by its hexadecimal digits.
+  // Map each target to its node name. Consul's SRV records encode the service's IP address in hexadecimal.
   const ofNode = env.nodes.map(({ name, tailnetAddress }) => ({
     source_labels: ["__address__"],
     regex: `${tailnetAddress
@@ -33,7 +41,7 @@ export function prometheusConfig(env: Environment, agent: string): object {
       ...MEASURED.map(({ name, service, path }) => ({
         job_name: name,
         metrics_path: path,
-        // HAProxy would tell six times as much, of each slot for a server.
+        // Omit HAProxy's metrics per server slot, which would make the output six times as large.
         ...(name === "gateway" ? { params: { scope: ["frontend", "backend"] } } : {}),
         dns_sd_configs: found(service),
         relabel_configs: ofNode,
@@ -41,18 +49,19 @@ export function prometheusConfig(env: Environment, agent: string): object {
       {
         job_name: "nomad",
         scheme: "https",
-        // No token goes there, and the tailnet encrypts.
+        // Skipping verification is safe here: no token is sent, and the tailnet encrypts the connection.
         tls_config: { insecure_skip_verify: true },
         metrics_path: "/v1/metrics",
         ...asPrometheus,
-        // By names, not by a service: one that is away is asked all the same, which tells how long it was.
+        // List the nodes statically instead of discovering them, so that a node is still scraped while down and its
+        // downtime is recorded.
         static_configs: nodes.map((node) => ({
           targets: [`${node}.node.${domain}:${CLUSTER_PORTS.nomadHttp}`],
           labels: { node },
         })),
       },
       {
-        // The node's own agent: the others answer nobody but their node.
+        // Scrape only the local Consul agent, because each agent accepts requests only from its own node.
         job_name: "consul",
         metrics_path: "/v1/agent/metrics",
         ...asPrometheus,

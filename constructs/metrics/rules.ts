@@ -1,6 +1,6 @@
 /**
- * Alerts that Prometheus raises. The guardian alone reports what it sees itself: no worker, a late backup, a job that Nomad
- * gave up. The consequences of a fault raise no further alert: one alert per fault.
+ * Prometheus alert rules. They omit conditions that the guardian reports itself: no worker, a late backup, or a job
+ * that Nomad has stopped retrying. Each fault raises one alert, and its consequences raise no others.
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
@@ -12,19 +12,27 @@ export interface AlertRule {
   readonly expr: string;
   readonly for: Duration;
   readonly severity: "warning" | "critical";
-  /** May hold the labels and the value of the match, as Prometheus' templates write them. */
+  /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
-  /** The command that helps. */
+  /** The command that the operator should run next. */
   readonly help: string;
 }
 
-/** Leaves time to renew a certificate. `gvfx status` warns as early. */
+/**
+ * How long before a certificate expires the alert fires, leaving time to renew it. `gvfx status` uses the same
+ * threshold.
+ */
 export const RENEW_WITHIN = Duration.days(30);
-/** Postgres stops when its disk is full, and comes back only when an operator makes room. */
+/**
+ * Disk usage that raises an alert. Postgres stops when its disk is full, and stays down until an operator frees space.
+ */
 const FULL_PERCENT = 85;
-/** Share of Postgres' connections. The next deploy runs copies of both versions, and needs as many again. */
+/**
+ * Fraction of Postgres' connection limit that raises an alert. A deploy runs replicas of both versions, so it needs
+ * additional connections.
+ */
 const CONNECTIONS = 0.9;
-/** Requests in five minutes. With fewer, a single error says nothing about the ratio. */
+/** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
 const FEWEST_REQUESTS = 50;
 const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
@@ -35,7 +43,7 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // For the dashboard: the guardian has paged already, and does not forward it.
+      // This alert is only for the dashboard. The guardian has already paged for the outage, and does not forward it.
       alert: "Outage",
       expr: OUTAGES,
       for: Duration.seconds(0),
@@ -53,7 +61,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "FeedsSilent",
-      // While no worker runs, the fault is the missing worker.
+      // Fire only while a worker is active. Otherwise the actual fault is the missing worker.
       expr: `count(${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
       for: Duration.minutes(2),
       severity: "critical",
@@ -62,7 +70,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "OrdersFailed",
-      // Across instances: the exporter gets another port when it is replaced.
+      // Aggregate across instances, because the exporter gets a new port when it is replaced.
       expr: `max by (status) (${FAILED_ORDERS}) - min by (status) (min_over_time(${FAILED_ORDERS}[10m])) > 0`,
       for: Duration.seconds(0),
       severity: "critical",
@@ -116,7 +124,7 @@ export function alertRules(env: Environment): AlertRule[] {
   ];
 }
 
-/** As Prometheus reads them. */
+/** Returns the alerts as a Prometheus rule file. */
 export function ruleFile(env: Environment): object {
   const rules = alertRules(env).map(({ alert, expr, severity, summary, help, ...rest }) => ({
     alert,

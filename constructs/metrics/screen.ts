@@ -1,4 +1,6 @@
-/** What the screen shows. Its panels are made from the contracts, so a new feed or service appears by itself. */
+/**
+ * Defines the dashboard. Its panels are generated from the contracts, so a new feed or service appears automatically.
+ */
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
 import { ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
@@ -7,10 +9,10 @@ import { RENEW_WITHIN } from "./rules";
 export interface Panel {
   readonly title: string;
   readonly expr: string;
-  /** Label that names a line. Left out: there is one line. */
+  /** The label whose value names each series. Omit it for a single series. */
   readonly by?: string;
   readonly unit: "seconds" | "days" | "bytes" | "percent" | "perSecond" | "count" | "yes";
-  /** Beyond it there is an alert. */
+  /** The threshold at which an alert fires. */
   readonly limit?: number;
 }
 
@@ -19,22 +21,26 @@ export interface Section {
   readonly panels: readonly Panel[];
 }
 
-/** A moment that is marked in every graph. */
+/** An event annotation that is drawn on every graph. */
 export interface Mark {
   readonly what: string;
   readonly expr: string;
   readonly by: string;
-  /** Marks a value that changes, a line that appears, one that appears and ends again, or one that is missing for a while. */
+  /**
+   * When to draw the annotation: a value changes, a series appears, for as long as a series exists, or while it is
+   * missing.
+   */
   readonly when: "changes" | "appears" | "lasts" | "missing";
 }
 
-/** What the dashboard leads with. */
+/** Settings and queries for the status summary at the top of the dashboard. */
 export interface CurrentState {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
   readonly queries: Readonly<Record<"halt" | "killSwitch" | "owner" | "worker" | "nodes" | "backupLag", string>>;
 }
 
+/** The dashboard's definition, which its page loads as JSON. */
 export interface Screen {
   readonly environment: string;
   readonly state: CurrentState;
@@ -42,9 +48,13 @@ export interface Screen {
   readonly marks: readonly Mark[];
 }
 
-/** After a restart Prometheus returns a series' last sample for five minutes. One older than three scrapes is not current. */
+/**
+ * Restricts a selector to samples from the last three scrapes. After a restart, Prometheus returns a series' last
+ * sample for five minutes.
+ */
 const current = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
 
+/** Returns the dashboard's definition for an environment. */
 export function screen(env: Environment): Screen {
   const asked = questions(env).map(({ name }) => name);
   const { lateAfter, maxLag } = env.dataPlane.backup;
@@ -64,7 +74,7 @@ export function screen(env: Environment): Screen {
     },
     marks: [
       {
-        // A value counts for five minutes, so only the number of samples shows a gap.
+        // Prometheus carries a sample forward for five minutes, so only the sample count reveals a gap.
         what: "No metrics: gvfx-metrics or its node was down",
         expr: `max(count_over_time(up{job="nomad"}[20s]))`,
         by: "",

@@ -1,4 +1,7 @@
-/** The job as the HTTP API takes it (field names of github.com/hashicorp/nomad/api, durations in nanoseconds). */
+/**
+ * Types for jobs in Nomad's HTTP API. Field names follow github.com/hashicorp/nomad/api, and durations are in
+ * nanoseconds.
+ */
 export interface ApiConstraint {
   readonly LTarget: string;
   readonly Operand: string;
@@ -111,7 +114,7 @@ export interface ApiGroup {
     readonly MinHealthyTime: number;
     readonly HealthyDeadline: number;
   };
-  /** Absent from batch jobs alone, which Nomad refuses with one. */
+  /** The update policy. Omitted only for batch jobs, for which Nomad rejects it. */
   readonly Update?: ApiUpdate;
   readonly ShutdownDelay?: number;
   readonly EphemeralDisk?: { readonly SizeMB: number; readonly Sticky: boolean; readonly Migrate: boolean };

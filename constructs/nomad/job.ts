@@ -1,4 +1,4 @@
-/** A Nomad job as a Terraform resource that waits until the deployment is healthy. */
+/** Deploys a Nomad job as a Terraform resource, and waits until the deployment is healthy. */
 import { Job } from "@cdktf/provider-nomad/lib/job";
 import { TerraformLocal, type ITerraformDependable, type TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
@@ -9,13 +9,13 @@ import { runsAtTimes, type GroupSpec, type JobSpec, type PeriodicGroup, type Sys
 
 export interface NomadJobProps {
   readonly job: JobSpec;
-  /** Terraform refuses to destroy the job. */
+  /** Whether Terraform refuses to destroy the job. */
   readonly preventDestroy: boolean;
-  /** Refuse to deploy an image that images.lock.json does not pin. @default true */
+  /** Whether to refuse to deploy an image that images.lock.json does not pin. @default true */
   readonly requireImageDigests?: boolean;
-  /** What must hold before it is deployed, besides its images. @default nothing */
+  /** Terraform preconditions for the job, in addition to the image digest check. @default none */
   readonly preconditions?: NonNullable<TerraformResourceLifecycle["precondition"]>;
-  /** Applied before this job. */
+  /** Resources to apply before this job. */
   readonly dependsOn?: ITerraformDependable[];
 }
 
@@ -36,7 +36,7 @@ export class NomadJob extends Construct {
     this.resource = new Job(this, "job", {
       jobspec: escapeTemplates(renderJobJson(job)),
       json: true,
-      // The default returns before the deployment is healthy, and hides an auto-revert.
+      // With the default of true, the apply returns before the deployment is healthy, and hides an auto-revert.
       detach: false,
       deregisterOnDestroy: true,
       purgeOnDestroy: true,
@@ -54,12 +54,12 @@ export class NomadJob extends Construct {
 const MARGIN = Duration.minutes(5);
 
 /**
- * How long an apply waits: longer than the deployment may take, or it would give up on
- * one that is about to succeed, or to revert. Copies are updated one after the other;
- * each may need the whole drain of the one before it, and then the time to get healthy.
+ * Returns how long an apply waits for a job's deployment. It exceeds the longest possible deployment, so that Terraform
+ * does not time out just before a success or a revert. Replicas are updated one at a time, and each may wait for its
+ * predecessor's full drain and then for its own healthy deadline.
  */
 export function deployTimeout({ group }: JobSpec): Duration {
-  // Nothing is deployed: the job is registered, and its next run is the new version.
+  // A periodic job has no deployment. It is only registered, and its next run uses the new version.
   if (runsAtTimes(group)) return MARGIN;
   const drain = Duration.ms(
     Math.max(...group.tasks.map((task) => task.killTimeout.milliseconds)) + group.shutdownDelay.milliseconds,
@@ -80,7 +80,7 @@ function updateSteps(group: Exclude<GroupSpec, PeriodicGroup | SysbatchGroup>): 
   }
 }
 
-/** Repositories of the job's images that have no digest yet. */
+/** Returns the repositories of the job's images that have no digest yet. */
 export function unpinnedImages(job: JobSpec): string[] {
   return [
     ...new Set(
@@ -93,9 +93,8 @@ export function unpinnedImages(job: JobSpec): string[] {
 }
 
 /**
- * timestamp() is unknown while planning and known while applying: the plan is
- * shown, the deploy is refused. The local is there because Terraform wants a
- * condition to refer to something.
+ * Returns a precondition that allows a plan but fails the apply, because timestamp() is unknown until apply. The
+ * Terraform local exists only because a condition must reference another object.
  */
 function refuseDeploy(
   scope: Construct,
@@ -115,12 +114,13 @@ function refuseDeploy(
   ];
 }
 
-/** Nomad's own \${…} inside a string would be Terraform interpolation. */
+/** Escapes `${` and `%{`, so that Terraform does not interpolate expressions that are meant for Nomad. */
 export function escapeTemplates(text: string): string {
-  // Functions, because $ has a meaning of its own in a replacement text.
+  // Use replacer functions, because $ is special in a replacement string.
   return text.replace(/\$\{/g, () => "$${").replace(/%\{/g, () => "%%{");
 }
 
+/** Reverses `escapeTemplates`. */
 export function unescapeTemplates(text: string): string {
   return text.replace(/\$\$\{/g, () => "${").replace(/%%\{/g, () => "%{");
 }

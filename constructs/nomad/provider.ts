@@ -1,17 +1,20 @@
-/** The nomad provider, at the address that the environment names. */
+/** Configures the Nomad provider with the environment's address. */
 import { NomadProvider } from "@cdktf/provider-nomad/lib/provider";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 
 export interface NomadAccessProps {
   readonly environment: Environment;
-  /** PEM of the authority that signed the servers' certificates. */
+  /** PEM of the CA that signed the Nomad servers' certificates. */
   readonly caPem: string;
-  /** Token to use. @default NOMAD_TOKEN of the Terraform run */
+  /** The Nomad ACL token. @default NOMAD_TOKEN in Terraform's environment */
   readonly token?: string;
 }
 
-/** The address is a literal: a resource's address is unknown while it is replaced, and a refresh would go to localhost. */
+/**
+ * Adds the Nomad provider to a stack. Its address must be a literal: a resource attribute is unknown while the resource
+ * is replaced, and a refresh would then connect to localhost.
+ */
 export function nomadProvider(scope: Construct, props: NomadAccessProps): NomadProvider {
   const { nomad } = props.environment;
   return new NomadProvider(scope, "nomad", {

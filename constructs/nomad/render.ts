@@ -1,4 +1,4 @@
-/** From a typed job to the JSON that Nomad's API, `nomad job run -json` and the nomad_job resource take. */
+/** Renders a JobSpec as the JSON accepted by Nomad's API, `nomad job run -json` and the nomad_job resource. */
 import { HOST_NETWORK } from "../../contracts/services";
 import { cronEvery } from "../../contracts/schedule";
 import type { Duration } from "../../contracts/units";
@@ -46,18 +46,22 @@ function every(interval: Duration): NonNullable<ApiJob["Periodic"]> {
   return { Enabled: true, Specs: [cronEvery(interval)], SpecType: "cron", ProhibitOverlap: true, TimeZone: "UTC" };
 }
 
-/** What Nomad runs, restarts and gives up together. */
+/**
+ * Returns the Nomad task groups for a group spec. A parallel group becomes one group per task, because Nomad fails a
+ * group's tasks together.
+ */
 function groupsOf(group: GroupSpec): readonly GroupSpec[] {
   return runsAtTimes(group) && group.parallel
     ? group.tasks.map((task) => ({ ...group, name: task.name, tasks: [task] as const }))
     : [group];
 }
 
-/** JSON text with sorted keys, so the order in which a file writes them never makes a difference. */
+/** Renders a job as JSON text with sorted keys, so that the order of properties in the source never causes a diff. */
 export function renderJobJson(job: JobSpec, indent?: number): string {
   return stableJson(renderJob(job), indent);
 }
 
+/** Serializes a value as JSON with sorted object keys. */
 export function stableJson(value: unknown, indent?: number): string {
   return JSON.stringify(
     value,
@@ -110,7 +114,10 @@ function renderGroup(group: GroupSpec): ApiGroup {
   };
 }
 
-/** How a new version takes over. What runs at times has no deployment: a new version is the next run. */
+/**
+ * Renders a group's update policy and shutdown delay. Periodic groups have neither: their next run uses the new
+ * version.
+ */
 function replacement(group: GroupSpec): Pick<ApiGroup, "Update" | "ShutdownDelay"> {
   if (runsAtTimes(group)) return {};
   return {
@@ -147,10 +154,13 @@ function renderDisconnect({ replace, reconcile, lostAfter }: DisconnectPolicy): 
   return { Replace: replace, Reconcile: reconcile, ...(lostAfter ? { LostAfter: lostAfter.nanoseconds } : {}) };
 }
 
-/** What runs on every node is neither rescheduled nor migrated: it has no other node to go to. */
+/**
+ * Renders a group's reschedule and migrate policies. System and sysbatch groups have neither, because they already run
+ * on every eligible node.
+ */
 function movement(group: GroupSpec): Pick<ApiGroup, "ReschedulePolicy" | "Migrate"> {
   if (group.kind === "system" || group.kind === "sysbatch") return {};
-  // Nomad's default would try once more within a day; without attempts it leaves that to the next run.
+  // Disable rescheduling and leave the retry to the next run. By default, Nomad would retry once within a day.
   if (group.kind === "periodic")
     return {
       ReschedulePolicy: {
@@ -190,7 +200,10 @@ function renderPort(p: PortSpec): ApiPort {
   };
 }
 
-/** @param startsWithin how long it may fail its check after a start */
+/**
+ * Renders a Consul service and its health check.
+ * @param startsWithin grace period after a start, during which failed checks cause no restart
+ */
 function renderService(service: ServiceSpec, startsWithin: Duration): ApiService {
   const { check, restartAfter } = service;
   return {
@@ -237,7 +250,8 @@ function renderTask(task: TaskSpec): ApiTask {
     },
     ...(task.env ? { Env: task.env } : {}),
     ...(task.templates?.length ? { Templates: task.templates.map(renderTemplate) } : {}),
-    // The token stays out of the task's files, and out of its environment too unless it says that it calls Vault: only its templates use it.
+    // Only templates use the Vault token. It is never written to a file, and is in the environment only if the task
+    // sets callsVault.
     ...(task.vaultRole
       ? { Vault: { Role: task.vaultRole, ChangeMode: "noop", Env: task.callsVault ?? false, DisableFile: true } }
       : {}),
@@ -265,7 +279,7 @@ function renderTemplate(template: TemplateSpec): ApiTemplate {
     Envvars: template.asEnv ?? false,
     Perms: template.perms ?? "0644",
     ErrMissingKey: true,
-    // Rotation is a deliberate, ordered act: a change of a secret or a value restarts nothing by itself.
+    // A changed secret or variable must not restart the task: a rotation restarts jobs explicitly and in order.
     ChangeMode: "noop",
     ...(template.atOnce ? { Wait: { Min: 0, Max: 0 } } : {}),
   };

@@ -1,9 +1,7 @@
 /**
- * Typed Nomad job specifications: the parts of the job API that the platform uses.
- * A group is one of five kinds, so what must not be combined cannot be
- * written: only a replicated group has a count and canaries, a singleton group
- * has no field in which a second copy could be asked for, and a periodic or
- * sysbatch group, which ends, offers no service that could be called.
+ * Typed Nomad job specifications, covering the parts of the job API that the platform uses. The five kinds of group
+ * make invalid combinations unrepresentable: only a replicated group has a count and canaries, a singleton group cannot
+ * request a second replica, and periodic and sysbatch groups cannot register services.
  */
 import type { Duration, Port, Size } from "../../contracts/units";
 import type { JobName } from "../../contracts/services";
@@ -13,11 +11,11 @@ export interface JobSpec {
   readonly region: string;
   readonly datacenter: string;
   readonly namespace: string;
-  /** 1 to 100; what has the higher one is placed first. */
+  /** Scheduling priority, from 1 to 100. Jobs with a higher priority are placed first. */
   readonly priority: number;
-  /** Why the timings of this job are what they are: shown by the preview and kept in the job's meta. */
+  /** Explains the job's timings. It is shown in the preview and stored in the job's meta. */
   readonly rationale: string;
-  /** Hashes of what the job reads at run time, so a change of it is a change of the job. */
+  /** Hashes of the data that the job reads at run time, so that changing the data redeploys the job. */
   readonly contentHashes?: Readonly<Record<string, string>>;
   readonly group: GroupSpec;
 }
@@ -28,64 +26,70 @@ interface GroupBase {
   /** Name of a node that is used only when no other is available. @default none */
   readonly avoidsNode?: string;
   readonly restart: RestartPolicy;
-  /** Static host volume by the name that the node's agent declares. */
+  /** A static host volume. `source` is the name that the node's agent declares. */
   readonly volume?: { readonly name: string; readonly source: string };
-  /** Of /alloc/data, which a new version or another node takes over, as far as Nomad can. @default 300 MB, which end with the allocation */
+  /**
+   * Size of a sticky ephemeral disk (/alloc/data), which Nomad migrates to a replacement allocation on a best-effort
+   * basis.
+   * @default 300 MB, discarded with the allocation
+   */
   readonly keptDisk?: Size;
   readonly tasks: readonly [TaskSpec, ...TaskSpec[]];
 }
 
-/** What runs until it is stopped, and is called by others. */
+/** A long-running group that serves requests. */
 interface ServingGroup extends GroupBase {
   readonly ports: readonly PortSpec[];
   readonly services: readonly ServiceSpec[];
   readonly update: UpdatePolicy;
-  /** Time between leaving service discovery and the stop signal, in which others learn of it. */
+  /**
+   * Delay between deregistering the services and sending the stop signal, so that callers stop using the allocation.
+   */
   readonly shutdownDelay: Duration;
 }
 
-/** Several equal copies, spread over nodes, replaced by canary. */
+/** Identical replicas that are spread across nodes and updated with canaries. */
 export interface ReplicatedGroup extends ServingGroup {
   readonly kind: "replicated";
-  /** Copies, at least 1. */
+  /** Number of replicas, at least 1. */
   readonly count: number;
   readonly reschedule: ReschedulePolicy;
   readonly canary: CanaryPolicy;
 }
 
-/** Exactly one copy, ever: count, scaling bounds, canaries and spread are not the author's to choose. */
+/** A group with exactly one allocation. Its count, scaling bounds, canaries and spread are not configurable. */
 export interface SingletonGroup extends ServingGroup {
   readonly kind: "singleton";
   readonly reschedule: ReschedulePolicy;
-  /** What servers and client do when they lose each other. Stated, never defaulted. */
+  /** What happens when the node loses contact with the servers. Required, so that Nomad's default never applies. */
   readonly disconnect: DisconnectPolicy;
 }
 
-/** One copy on every eligible node. */
+/** A group with one allocation on every eligible node. */
 export interface SystemGroup extends ServingGroup {
   readonly kind: "system";
-  /** Nodes that are eligible: an update goes through them one after the other. */
+  /** Number of eligible nodes. An update replaces their allocations one at a time. */
   readonly nodes: number;
   readonly disconnect: DisconnectPolicy;
 }
 
 /**
- * Runs again and again, each time to its end, and never twice at once. A run that
- * fails is not moved to another node: the next one is due soon enough.
+ * A batch group that runs on a schedule, without overlapping runs. A failed run is not rescheduled, because the next
+ * run is due soon.
  */
 export interface PeriodicGroup extends GroupBase {
   readonly kind: "periodic";
-  /** Time from one run to the next, counted from midnight UTC. Divides an hour or a day. */
+  /** Time between runs, counted from midnight UTC. It must divide an hour or a day evenly. */
   readonly interval: Duration;
-  /** Its tasks run at once, and one that fails ends no other. @default they are steps of one run */
+  /** Runs the tasks independently, so that one failure does not stop the others. @default they are steps of one run */
   readonly parallel?: true;
   readonly ports: readonly [];
   readonly services: readonly [];
 }
 
 /**
- * Like a periodic group, on every eligible node. To Nomad each task is a group of
- * its own: in one group, a task that fails would end those beside it.
+ * A periodic group that runs on every eligible node. Each task is rendered as a separate Nomad group, so that one
+ * failure does not stop the others.
  */
 export interface SysbatchGroup extends Omit<PeriodicGroup, "kind" | "volume"> {
   readonly kind: "sysbatch";
@@ -95,7 +99,9 @@ export interface SysbatchGroup extends Omit<PeriodicGroup, "kind" | "volume"> {
 
 export type GroupSpec = ReplicatedGroup | SingletonGroup | SystemGroup | PeriodicGroup | SysbatchGroup;
 
-/** Whether a group runs at times, each time to its end: no deployment, nobody who calls it. */
+/**
+ * Returns whether a group is periodic or sysbatch. Such groups run to completion, and have no deployment or callers.
+ */
 export function runsAtTimes(group: GroupSpec): group is PeriodicGroup | SysbatchGroup {
   return group.kind === "periodic" || group.kind === "sysbatch";
 }
@@ -111,7 +117,7 @@ export interface PortSpec {
   readonly label: string;
   /** Port inside the container. */
   readonly to: Port;
-  /** Port on the node. Left out: Nomad chooses one from 20000 to 32000. */
+  /** Port on the node. If omitted, Nomad chooses one from 20000 to 32000. */
   readonly static?: Port;
 }
 
@@ -120,11 +126,13 @@ export interface ServiceSpec {
   readonly port: string;
   readonly tags?: readonly string[];
   readonly check: Probe;
-  /** Started again when its check has failed for so long: it hangs. Left out: never, for what must not be ended by a check. */
+  /**
+   * How long the check may fail before the task is restarted as hung. If omitted, a failing check never restarts it.
+   */
   readonly restartAfter?: Duration;
 }
 
-/** A health check: a request, how often, how long it may take. */
+/** A Consul health check, with its interval and timeout. */
 export class Probe {
   private constructor(
     readonly type: "http" | "tcp",
@@ -132,39 +140,42 @@ export class Probe {
     readonly interval: Duration,
     readonly timeout: Duration,
   ) {}
-  /** Healthy while GET `path` answers 2xx. @param options.timeout must be shorter than the interval */
+  /**
+   * Creates a check that passes while GET `path` returns 2xx.
+   * @param options.timeout must be shorter than the interval
+   */
   static fromHttpGet(path: string, options: { readonly interval: Duration; readonly timeout: Duration }): Probe {
     return new Probe("http", path, options.interval, options.timeout);
   }
-  /** Healthy while a connection is accepted: for servers that speak no HTTP. */
+  /** Creates a check that passes while the port accepts TCP connections, for servers that do not use HTTP. */
   static fromTcpConnect(options: { readonly interval: Duration; readonly timeout: Duration }): Probe {
     return new Probe("tcp", undefined, options.interval, options.timeout);
   }
 }
 
-/** Restarts on the same node. */
+/** Controls how a failed task is restarted on the same node. */
 export interface RestartPolicy {
   readonly attempts: number;
   readonly interval: Duration;
   readonly delay: Duration;
-  /** `delay`: go on for ever. `fail`: give up here, so it is rescheduled. */
+  /** What to do once the attempts are used up: `delay` keeps restarting, and `fail` has the allocation rescheduled. */
   readonly mode: "delay" | "fail";
 }
 
-/** Moves to another node after a failure; always without limit. */
+/** Controls how a failed allocation is moved to another node. Attempts are always unlimited. */
 export interface ReschedulePolicy {
   readonly delay: Duration;
   readonly delayFunction: "constant" | "exponential";
-  /** Longest delay of an exponential one. */
+  /** Maximum delay, if `delayFunction` is exponential. */
   readonly maxDelay?: Duration;
 }
 
 export interface UpdatePolicy {
-  /** How long an allocation must be healthy before it counts. */
+  /** How long an allocation must pass its checks before it is marked healthy. */
   readonly minHealthyTime: Duration;
   /** How long an allocation may take to become healthy. */
   readonly healthyDeadline: Duration;
-  /** How long a deployment may go without progress. Zero: the first allocation that does not become healthy fails it. */
+  /** How long a deployment may go without progress. If zero, the first unhealthy allocation fails the deployment. */
   readonly progressDeadline: Duration;
   readonly autoRevert: boolean;
 }
@@ -175,13 +186,13 @@ export interface CanaryPolicy {
 }
 
 export interface DisconnectPolicy {
-  /** Start another copy while the node is away. */
+  /** Whether to start a replacement allocation while the node is disconnected. */
   readonly replace: boolean;
-  /** Which copy stays when the node comes back. */
+  /** Which allocation to keep when the node reconnects. */
   readonly reconcile: "keep_original" | "keep_replacement" | "best_score" | "longest_running";
   /**
-   * How long a copy on an unreachable node counts as running. Left out: it is lost
-   * as soon as its node is, and stopped when the node comes back.
+   * How long an allocation on a disconnected node counts as running. If omitted, it is marked lost together with its
+   * node, and is stopped when the node reconnects.
    */
   readonly lostAfter?: Duration;
 }
@@ -190,46 +201,52 @@ export interface TaskSpec {
   readonly name: string;
   /** Image reference by digest. */
   readonly image: string;
-  /** How long its pull may take. @default 5 minutes, Nomad's own */
+  /** How long the image pull may take. @default 5 minutes, Nomad's default */
   readonly imagePullTimeout?: Duration;
   readonly entrypoint?: readonly string[];
   readonly command?: string;
   readonly args?: readonly string[];
   readonly ports?: readonly string[];
-  /** User in the container. @default the image's own */
+  /** User that runs the task in the container. @default the image's user */
   readonly user?: "root";
-  /** Literal environment. Never a secret. */
+  /** Environment variables with literal values. They must not contain secrets. */
   readonly env?: Readonly<Record<string, string>>;
   readonly templates?: readonly TemplateSpec[];
-  /** Vault role of the task's workload identity; a task without one reads no secret. */
+  /** Vault role of the task's workload identity. A task without one cannot read from Vault. */
   readonly vaultRole?: string;
-  /** The task reads Consul (KV or services) through its workload identity. */
+  /** Whether the task reads Consul's KV store or services with its workload identity. */
   readonly readsConsul?: boolean;
-  /** The task calls Vault's API beyond its templates, with its own token (VAULT_TOKEN). */
+  /** Whether the task calls Vault's API directly, and so receives its token as VAULT_TOKEN. */
   readonly callsVault?: boolean;
-  /** The task calls Nomad's API, by the socket in its secrets folder, with its workload identity (NOMAD_TOKEN). */
+  /**
+   * Whether the task calls Nomad's API, through the socket in its secrets directory, with its workload identity as
+   * NOMAD_TOKEN.
+   */
   readonly callsNomad?: boolean;
   readonly resources: { readonly cpuMhz: number; readonly memory: Size; readonly memoryMax?: Size };
   readonly killSignal: "SIGTERM" | "SIGINT" | "SIGUSR1";
   readonly killTimeout: Duration;
-  /** Runs beside the main task: before it, after it has started, or after it has ended, however it did. Not a sidecar: it ends. */
+  /**
+   * Lifecycle hook: runs the task before the main task, after that has started, or after it has exited with any status.
+   * The task is not a sidecar, so it runs to completion.
+   */
   readonly hook?: "prestart" | "poststart" | "poststop";
   readonly mount?: { readonly volume: string; readonly destination: string };
-  /** Docker network of the task. @default the engine's own */
+  /** Docker network of the task. @default Docker's default bridge */
   readonly network?: string;
-  /** Resolve names through the node's Consul agent on this address. */
+  /** The task's DNS server: the address of the node's Consul agent. */
   readonly dnsServer: string;
-  /** Orphaned processes are reaped by an init as PID 1 above the command. */
+  /** Whether to run an init process as PID 1, which reaps orphaned processes. */
   readonly init?: boolean;
 }
 
 export interface TemplateSpec {
   readonly data: string;
   readonly destination: string;
-  /** Rendered lines become environment variables. */
+  /** Whether the rendered lines become environment variables. */
   readonly asEnv?: boolean;
   /** File mode. @default "0644"; secrets use "0600" */
   readonly perms?: string;
-  /** A change is written as soon as it is known. @default five seconds later, Nomad's own: others may follow */
+  /** Renders changes immediately. @default Nomad waits five seconds for further changes */
   readonly atOnce?: true;
 }

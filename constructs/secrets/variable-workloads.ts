@@ -12,7 +12,7 @@ import { nomadPolicyText, type NomadRules } from "../access/nomad-rules";
 export interface VariableWorkloadsProps {
   /** Nomad namespace of the jobs and of their secrets. */
   readonly namespace: string;
-  /** What must exist first: the namespace. @default none */
+  /** Resources that must exist first: the namespace. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
@@ -31,7 +31,7 @@ export class VariableWorkloads extends Construct {
   }
 }
 
-/** Read access to the job's own paths: exact names, no glob. */
+/** Returns read access to a job's own secret variables, by exact path and without globs. */
 export function secretReaderRules(namespace: string, job: JobName): NomadRules {
   const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
   return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };

@@ -1,21 +1,26 @@
-/** What each holder may read or write in Vault, as data: exact paths, no wildcard. */
+/** Vault policies for the jobs and the operator. They use exact paths, without wildcards. */
 import { SECRETS, secretPathsFor } from "../../contracts/secrets";
 import { JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
 export type VaultCapability = "create" | "read" | "update" | "patch" | "list";
 
-/** A Vault policy; what no path grants is denied. */
+/** A Vault policy. Anything that it does not grant is denied. */
 export type VaultRules = {
   readonly path: Readonly<Record<string, { readonly capabilities: readonly VaultCapability[] }>>;
 };
 
 export { jobsWithSecrets } from "../../contracts/secrets";
 
-/** What integrated storage answers with a snapshot of all that Vault holds, encrypted as Vault itself encrypts it. */
+/**
+ * Vault's API path for a snapshot of its integrated storage. The snapshot holds all of Vault's data, still encrypted.
+ */
 export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";
 
-/** Read of the job's own paths, in their current version; for the backup, where the environment permits it, of Vault's snapshot. */
+/**
+ * Returns read access to the current version of a job's secrets. With `raftSnapshots`, the backup job may also take
+ * Vault snapshots.
+ */
 export function jobRules(
   mount: string,
   job: JobName,
@@ -29,8 +34,8 @@ export function jobRules(
 }
 
 /**
- * Read and write of every secret of the catalog and of its version history.
- * Without delete: a secret that is gone stops the jobs that read it.
+ * Returns the operator's policy: read and write every secret in the catalog, and read its version history. Delete is
+ * not granted, because a missing secret stops the jobs that read it.
  */
 export function operatorRules(mount: string): VaultRules {
   const paths = [...new Set(SECRETS.map((secret) => secret.path))];
@@ -53,6 +58,7 @@ export function operatorRules(mount: string): VaultRules {
 
 const LABELLED: ReadonlySet<string> = new Set(["path"]);
 
+/** Renders a Vault policy as HCL. */
 export function vaultPolicyText(rules: VaultRules): string {
   return policyText(rules, LABELLED);
 }

@@ -1,7 +1,6 @@
 /**
- * Vault for Nomad workloads: a KV mount, a login for workload identities, and for
- * each job that reads secrets one role and one policy of its own. `nomad setup
- * vault` does the same, but with one role for every workload of the cluster.
+ * Configures Vault for Nomad workload identities: a KV mount, a JWT auth method, and a role and policy for each job
+ * that reads secrets. This resembles `nomad setup vault`, which creates a single role for all workloads.
  */
 import { JwtAuthBackend } from "@cdktf/provider-vault/lib/jwt-auth-backend";
 import { JwtAuthBackendRole } from "@cdktf/provider-vault/lib/jwt-auth-backend-role";
@@ -19,23 +18,29 @@ export interface VaultWorkloadsProps {
   readonly namespace: string;
   /** Path of the KV version 2 mount that holds the platform's secrets. */
   readonly kvMount: string;
-  /** The mount is the operator's: it is used, and never created or destroyed. @default false */
+  /** Whether the mount already exists. If so, Terraform never creates or destroys it. @default false */
   readonly existingKvMount?: boolean;
   /** Path of the JWT auth method. */
   readonly authPath: string;
-  /** Life of a task's token between renewals; Nomad renews it. */
+  /** How long a task's token is valid between Nomad's renewals. */
   readonly tokenPeriod: Duration;
   /** Whether the backup may take snapshots of Vault's integrated storage. */
   readonly raftSnapshots: boolean;
-  /** Refuse to destroy the mount and the login: the one holds every secret, the other every running task's token. */
+  /**
+   * Sets `prevent_destroy` on the mount, which holds all secrets, and on the auth method, which backs all running
+   * tasks' tokens.
+   */
   readonly protect: boolean;
-  /** DNS domain of Consul, for the default of `jwksUrl`. */
+  /** Consul's DNS domain, used in the default `jwksUrl`. */
   readonly consulDomain: string;
-  /** PEM of the authority that signed the certificates of Nomad's API. @default the system's authorities */
+  /** PEM of the CA that signed Nomad's API certificates. @default the system's trusted CAs */
   readonly jwksCaPem?: string;
-  /** Where Vault fetches Nomad's signing keys. Fetched when the auth method is written, so Nomad must answer then. @default the name of every healthy Nomad server */
+  /**
+   * URL of Nomad's signing keys (JWKS). Vault fetches it when the auth method is written, so Nomad must be up by then.
+   * @default the Consul DNS name of the healthy Nomad servers
+   */
   readonly jwksUrl?: string;
-  /** What must be there before: Nomad's servers. @default none */
+  /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
@@ -51,7 +56,8 @@ export class VaultWorkloads extends Construct {
       type: "kv",
       options: { version: "2" },
       description: "Secrets of tv-goldviewfx",
-      // No instance instead of no resource: if the state has this mount, the plan then fails instead of destroying it.
+      // Use count = 0 instead of omitting the resource. If the mount is in the state, the plan then fails instead of
+      // destroying it.
       ...(props.existingKvMount ? { count: 0, lifecycle: { preventDestroy: true } } : { lifecycle }),
     });
 
@@ -62,7 +68,7 @@ export class VaultWorkloads extends Construct {
       jwksUrl: props.jwksUrl ?? nomadJwksUrl(props.consulDomain),
       jwksCaPem: props.jwksCaPem,
       jwtSupportedAlgs: ["RS256", "EdDSA"],
-      // No default_role: a task that names no role gets no token, instead of another job's.
+      // No default_role, so that a task without a role gets no token instead of another job's.
       lifecycle,
       dependsOn: props.dependsOn,
     });
