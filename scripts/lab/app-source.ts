@@ -1,4 +1,4 @@
-/** The real app in place of its doubles: images built from a checkout. */
+/** Builds images from a checkout of the real app, to run in the lab instead of the test doubles. */
 import { join } from "node:path";
 import { containerName } from "../../constructs/lab/names";
 import type { ImageRole } from "../../contracts/images";
@@ -11,24 +11,29 @@ import { parseList } from "../command/options";
 
 /** Tag of images that were built from a checkout. */
 const TAG = "app-source";
-/** The backend's own image, by the name under which its makers publish it. */
+/** The official Convex backend image. */
 const OFFICIAL_CONVEX = "ghcr.io/get-convex/convex-backend:latest";
 const FROM_CHECKOUT = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
 
-/** A checkout, and which of its images take the place of their doubles. */
+/** A checkout of the app, and which of its images replace the test doubles. */
 export interface AppSource {
   readonly checkout: string;
-  /** @default all three */
+  /** Names of the images to build from the checkout. @default all three */
   readonly only?: readonly string[];
-  /** Image of the real Convex, which runs the checkout's functions. @default the double, which has its own */
+  /**
+   * Image of the real Convex backend, which runs the checkout's functions. @default the Convex double, with its
+   * built-in functions
+   */
   readonly convex?: string;
-  /** PEM file with authorities that downloads must trust, where a proxy signs TLS anew. */
+  /** PEM file of the CAs that the image build must trust behind a TLS-intercepting proxy. */
   readonly caFile?: string;
 }
 
 /**
- * From GVFX_APP_SOURCE, GVFX_APP_IMAGES ("backend,frontend"), GVFX_LAB_CONVEX ("official", or an image) and NODE_EXTRA_CA_CERTS.
- * @throws Error when an image is named that the app does not have, or a Convex without functions
+ * Reads the app source from GVFX_APP_SOURCE, GVFX_APP_IMAGES ("backend,frontend"), GVFX_LAB_CONVEX ("official", or an
+ * image) and NODE_EXTRA_CA_CERTS.
+ * @throws Error when an image name is unknown, or the real Convex is selected without a checkout to supply its
+ * functions
  */
 export function appSourceOf(variables: Readonly<Record<string, string | undefined>>): AppSource | undefined {
   const convex = variables.GVFX_LAB_CONVEX?.trim();
@@ -62,7 +67,7 @@ export function builtImages({ only = Object.values(FROM_CHECKOUT) }: AppSource):
   return only;
 }
 
-/** What is pushed for each role: with a checkout, the images that were built from it. */
+/** Returns the local image to push for each role. Images built from a checkout replace the lab's defaults. */
 export function appSources(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
   if (!source) return lab.sources;
   const built = Object.entries(FROM_CHECKOUT).filter(([, name]) => builtImages(source).includes(name));
@@ -73,7 +78,10 @@ export function appSources(lab: Lab, source: AppSource | undefined): Readonly<Re
   };
 }
 
-/** @throws Error when the folder is no checkout of the app, or an image does not build */
+/**
+ * Builds the app's images from the checkout. @throws Error when the folder is not a checkout of the app, or a build
+ * fails
+ */
 export async function buildAppImages(
   env: Environment,
   source: AppSource,
@@ -88,14 +96,17 @@ export async function buildAppImages(
     builtImages(source).join(","),
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
-    // A lab has no GPU, and may have no way to Google's fonts.
+    // A lab has no GPU, and may be unable to reach Google Fonts.
     ...["--build-arg", "TORCH=cpu", "--build-arg", "FONTS=system"],
     ...(source.caFile ? ["--ca-file", source.caFile] : []),
   ];
   await run(process.execPath, ["images/build.mjs", ...options], { onLine, log: ".gvfx/lab/logs/app-images.log" });
 }
 
-/** Replaces the legacy host's double of the start script with the app's own. Once: the operator may edit it afterwards. */
+/**
+ * Installs the app's real start script on the lab's legacy host. Overwrites only the test double, so later edits by the
+ * operator are kept.
+ */
 export async function installStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
   const replace = 'text=$(cat); if grep -q "^# A double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';

@@ -19,7 +19,7 @@ import { SIDES, type Side } from "../systems/sides";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
 
 export interface LabDependencies extends CommandIo {
-  /** Show a live list. @default whether standard output is a terminal */
+  /** Whether to show progress as a live task list. @default whether standard output is a terminal */
   readonly terminal?: boolean;
 }
 
@@ -90,7 +90,7 @@ export function labCommand(io: LabDependencies = {}): Command {
   return command;
 }
 
-/** Steps and seconds as a Markdown table, for docs/guides/lab.md. */
+/** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */
 export function timingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",

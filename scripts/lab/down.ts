@@ -1,4 +1,4 @@
-/** `gvfx lab down`: removes everything of the lab, in any state. */
+/** `gvfx lab down`: removes all of the lab's resources, even after a partial or failed start. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { selectorOf } from "../../environments/load";
@@ -17,7 +17,10 @@ import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
 
 export interface DownOptions {
-  /** First destroy the four stacks in reverse order, as on machines that are kept. @default false: the machines are removed, and everything with them */
+  /**
+   * Whether to destroy the four stacks in reverse order first, as on real machines. @default false: removing the
+   * containers removes everything
+   */
   readonly stacks?: boolean;
   readonly terminal: boolean;
   readonly write: (line: string) => void;
@@ -59,7 +62,10 @@ export async function labDown(
   }
 }
 
-/** The cutover's ledger is in no Terraform state, and Nomad deletes no namespace that holds variables. */
+/**
+ * Deletes all Nomad variables. Terraform does not manage the cutover's ledger, and Nomad refuses to delete a namespace
+ * that holds variables.
+ */
 async function removeVariables(env: Environment): Promise<string> {
   if (!labAccess(env).nomad) return "nothing to check";
   const variables = new NomadVariables(connect(env).nomad("management"));
@@ -68,7 +74,10 @@ async function removeVariables(env: Environment): Promise<string> {
   return `${paths.length} removed`;
 }
 
-/** Removes everything of the lab by name, even what a crash left and no state knows. */
+/**
+ * Removes the lab's containers, volumes, network and local files by name, including leftovers of a crash that are in no
+ * Terraform state.
+ */
 async function sweep(env: Environment, lab: Lab): Promise<string> {
   const engine = new Engine();
   const prefix = containerName("");
@@ -88,7 +97,7 @@ async function sweep(env: Environment, lab: Lab): Promise<string> {
   if (env.backend.kind === "local") rmSync(env.backend.folder, { recursive: true, force: true });
   for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.authorityFile])
     if (file) rmSync(file, { force: true });
-  // Journals of data moves belong to the removed machines; exports and records of past work stay.
+  // Data move journals refer to the removed machines, so delete them. Exports and records of past runs are kept.
   for (const left of [
     ".gvfx/lab/data/move",
     ".gvfx/lab/broken.json",

@@ -1,4 +1,4 @@
-/** `gvfx lab exec`: a command in a machine, or in a job's container. */
+/** `gvfx lab exec`: runs a command on a machine, or in a job's container. */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
 import { labAccess } from "../systems/lab/credentials";
@@ -13,26 +13,26 @@ import { chosen, jobNamed, runningTasks } from "../health/inside/tasks";
 import { declareExitCodes } from "../command/exit-codes";
 
 export interface ExecChoice {
-  /** Of a job that runs on several. @default the first */
+  /** Node to use when the job runs on several. @default the first */
   readonly node?: string;
-  /** Of a job with several. @default the first */
+  /** Task to use when the job has several. @default the first */
   readonly task?: string;
-  /** Whether a person sits there. */
+  /** Whether to allocate a TTY. */
   readonly terminal: boolean;
 }
 
 export interface ExecDependencies extends CommandIo {
-  /** @default the engine of this machine */
+  /** Docker client. @default the local Docker daemon */
   readonly engine?: Engine;
-  /** @default Nomad's of the lab */
+  /** Lists the allocations. @default queries the lab's Nomad */
   readonly allocations?: (env: Environment, lab: Lab) => Promise<readonly NomadAllocation[]>;
-  /** @default whether standard input and output are a terminal */
+  /** Whether to allocate a TTY. @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
 }
 
 /**
- * Arguments of the engine's program for a command in what has that name.
- * @throws Error when nothing has it, or it does not run
+ * Returns the `docker` arguments that run a command in the named machine or job.
+ * @throws Error when the name is unknown, or the job is not running
  */
 export function execArguments(
   name: string,

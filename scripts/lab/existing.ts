@@ -1,4 +1,4 @@
-/** Gives the lab's existing cluster something to lose: jobs of the operator's own, and a key in Consul. */
+/** Seeds the lab's pre-existing cluster with Nomad jobs and a Consul key that must survive adoption by the platform. */
 import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
 import { CLIENT } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
@@ -9,12 +9,14 @@ import { pollUntil } from "../command/poll";
 import { run } from "../systems/run";
 
 export const FOREIGN_KEY = "theirs/greeting";
-/** A path of the host that the job "reports" mounts, and appends to every second. */
+/** Host path that the job "reports" mounts. The job appends to a log there every second. */
 export const FOREIGN_PATH = "/srv/reports";
-/** Both clusters elect a leader once the tailnet has assigned the addresses. */
+/** Time allowed for Consul and Nomad to elect leaders, which they do only after the tailnet has assigned addresses. */
 const READY_WITHIN = Duration.minutes(3);
 
-/** Both jobs use what the platform's own agent configuration forbids. */
+/**
+ * Returns the HCL of two non-platform jobs by name. Both use features that the platform's agent configuration forbids.
+ */
 function foreignJobs(node: string, image: string): Readonly<Record<string, string>> {
   const onRack = (rack: string): string => `constraint {
     attribute = "\${meta.rack}"
@@ -53,7 +55,7 @@ function foreignJobs(node: string, image: string): Readonly<Record<string, strin
 }
 
 /**
- * Does this once: after an adoption, Nomad no longer answers without TLS.
+ * Starts the non-platform jobs and writes the Consul key. Runs only once: after adoption, Nomad requires TLS.
  * @param image any image with a shell that the nodes can pull
  */
 export async function startForeignWork(env: Environment, consulToken: string, image: string): Promise<string> {
@@ -62,7 +64,7 @@ export async function startForeignWork(env: Environment, consulToken: string, im
   const script = [
     `[ ! -e ${done} ] || exit 0`,
     `export NOMAD_ADDR=http://${env.nodes[1].tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`,
-    // start_join tries once, and the machines may not have reached each other then.
+    // Nomad's start_join tries only once, possibly before the machines could reach each other.
     `nomad server join ${env.consul.servers.join(" ")}`,
     `CONSUL_HTTP_TOKEN=${consulToken} consul kv put ${FOREIGN_KEY} hello`,
     ...Object.entries(foreignJobs(node, image)).flatMap(([name, job]) => [

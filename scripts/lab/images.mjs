@@ -19,7 +19,7 @@ const sources = Object.fromEntries(
 /** Names of the lab's own images, `gvfx-lab/<name>:lab`. */
 export const LAB_IMAGES = Object.keys(sources);
 
-/** Puts together the build context of an image in .gvfx/lab/build/<name>, and returns its folder. */
+/** Assembles an image's build context in .gvfx/lab/build/<name>, and returns that folder. */
 export async function buildContext(name) {
   const source = sources[name];
   if (!source) throw new Error(`"${name}" is not an image of the lab; choose from ${LAB_IMAGES.join(", ")}`);
@@ -28,7 +28,7 @@ export async function buildContext(name) {
   mkdirSync(context, { recursive: true });
   cpSync(join(source, "Dockerfile"), join(context, "Dockerfile"));
   if (existsSync(join(source, "files"))) cpSync(join(source, "files"), context, { recursive: true });
-  // Its bundle.json names this generated file.
+  // The legacy image's bundle.json refers to the generated worker-lease bundle.
   if (name === "legacy") bundleFile(root, "worker-lease");
   const bundles = join(source, "bundle.json");
   for (const [target, entry] of existsSync(bundles) ? Object.entries(JSON.parse(readFileSync(bundles, "utf8"))) : []) {
@@ -47,7 +47,7 @@ export async function buildContext(name) {
   return context;
 }
 
-/** Hash of every file of a build context. */
+/** Returns a hash of all files in a build context. */
 function contextHash(folder) {
   const hash = createHash("sha256");
   for (const file of readdirSync(folder, { recursive: true, withFileTypes: true })
@@ -59,14 +59,15 @@ function contextHash(folder) {
 }
 
 /**
- * Builds an image, unless the engine has it from the same context.
- * @param {(line: string) => void} [report] gets the build's output; it is thrown with the error when left out
- * @param {{ tag?: string, buildArgs?: Record<string, string> }} [variant] another tag, for example of a version that misbehaves on purpose
- * @returns whether it was built
+ * Builds an image, unless Docker already has one built from the same context.
+ * @param {(line: string) => void} [report] receives the build's output, whose end is also included in any error
+ * @param {{ tag?: string, buildArgs?: Record<string, string> }} [variant] a different tag and build arguments, for
+ * example for a deliberately faulty version
+ * @returns whether the image was built
  */
 export async function buildImage(name, report, { tag = "lab", buildArgs = {} } = {}) {
   const context = await buildContext(name);
-  // The context of a base is part of the hash: a changed base rebuilds what starts from it.
+  // Include each base image's context in the hash, so that a changed base rebuilds the images derived from it.
   let contexts = contextHash(context);
   for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm)) {
     await buildImage(base, report);

@@ -1,4 +1,4 @@
-/** `gvfx lab logs`: what a machine, a unit on it, or a job's tasks wrote. */
+/** `gvfx lab logs`: shows the logs of a machine, one of its systemd units, or a job's tasks. */
 import { Option, type Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
 import { createActionFactory } from "../systems/command-context";
@@ -17,21 +17,21 @@ export type LogUnit = (typeof LOG_UNITS)[number];
 
 export interface LogOptions {
   readonly follow: boolean;
-  /** Lines from the end. */
+  /** Number of lines to show from the end of the log. */
   readonly tail: number;
-  /** For nodes and the witness. @default everything that the machine wrote */
+  /** systemd unit to show, on a node or the witness. @default the machine's entire log */
   readonly unit?: LogUnit;
   readonly signal?: AbortSignal;
 }
 
 export interface LogSources {
-  /** @default the engine of this machine */
+  /** Docker client. @default the local Docker daemon */
   readonly engine?: Engine;
-  /** @default Nomad of the lab, by the credentials of its states */
+  /** Creates the Nomad client. @default the lab's Nomad, with credentials from the Terraform states */
   readonly nomad?: (env: Environment, lab: Lab) => NomadClient | undefined;
 }
 
-/** @throws Error when nothing has that name, or it has written nothing that is still there */
+/** Prints the logs of the named machine or job. @throws Error when the name is unknown, or no logs are available */
 export async function writeLogs(
   env: Environment,
   name: string,
@@ -89,7 +89,7 @@ function nomadOf(env: Environment, lab: Lab): NomadClient | undefined {
 }
 
 export interface LogsDependencies extends CommandIo {
-  /** @default the lab of this machine */
+  /** Clients that the logs are read from. @default the local lab */
   readonly sources?: LogSources;
 }
 

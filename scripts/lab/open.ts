@@ -1,4 +1,4 @@
-/** `gvfx lab open`. */
+/** `gvfx lab open`: prints the lab's URLs and how to log in. */
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createActionFactory } from "../systems/command-context";
@@ -8,7 +8,7 @@ import { requireLab } from "../systems/connect";
 import { formatLabEndpoints, type EndpointSources } from "../systems/lab/endpoints";
 
 export interface OpenDependencies extends CommandIo {
-  /** @default the lab of this machine */
+  /** Overrides how credentials are read and written. @default the local lab's files */
   readonly sources?: EndpointSources;
 }
 

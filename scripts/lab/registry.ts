@@ -18,18 +18,24 @@ import { pushWithRetries } from "../deploy/images/push";
 import { Engine, EngineError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 
-/** How often the registry and a node's own engine are polled until they respond: four minutes, because the machines are created meanwhile, which takes over a minute on a slow host. */
+/**
+ * Number of polls while waiting for the registry or a node's Docker daemon: four minutes in total. The machines are
+ * still being created, which takes over a minute on a slow host.
+ */
 const ENGINE_TRIES = 480;
-/** A connection that was opened while the tailnet assigned its addresses is never answered. */
+/** Use a short timeout: a connection opened while the tailnet is assigning addresses hangs forever. */
 const TRANSPORT = { responseTimeout: Duration.seconds(2) };
 const TRY_INTERVAL_MS = 500;
 
-/** What Postgres and MinIO begin with. */
+/** Images that the Postgres and MinIO jobs need to start. */
 const FIRST_IMAGES: readonly ImageRole[] = ["postgres", "minio", "minioClient"];
-/** What data-plane names, the first to be needed first. The backend is among them, for the backup's program runs in it. */
+/**
+ * Images used by the data-plane stack, in the order needed. Includes the backend image, because the backup program runs
+ * in it.
+ */
 const DATA_PLANE_IMAGES: readonly ImageRole[] = [...FIRST_IMAGES, "convex", "backend", "restic"];
 
-/** Repository as the operator's engine reaches the registry: on loopback, which every engine takes without TLS. */
+/** Rewrites a repository to the registry's loopback port, which every Docker daemon accepts without TLS. */
 export function operatorRepository(repository: string, { host }: Environment["images"]["registry"], lab: Lab): string {
   const published = lab.published.find((port) => port.machine === "registry");
   if (!published)
@@ -44,8 +50,8 @@ export class LabRegistry {
   private readonly lockFile: string;
 
   /**
-   * @param sources image of this machine's engine for each role
-   * @param engine the operator's
+   * @param sources the local image to push for each role
+   * @param engine the operator's Docker daemon
    */
   constructor(
     private readonly env: Environment,
@@ -64,7 +70,10 @@ export class LabRegistry {
     return readImageLock(this.lockFile);
   }
 
-  /** Pulls official images that this engine lacks. @throws Error that names those that cannot be pulled, and how to get them */
+  /**
+   * Pulls the third-party images that the local Docker daemon lacks. @throws Error that lists those that cannot be
+   * pulled, and how to get them
+   */
   async fetchSources(onLine: (line: string) => void): Promise<void> {
     const { images, tailnet } = this.lab;
     const { consul, openbao, registry } = images;
@@ -82,14 +91,14 @@ export class LabRegistry {
   }
 
   /**
-   * Pushes what data-plane names. Its node pulls all of it, and is waited for as far as a deploy begins with it:
-   * one that waits for an image on a busy machine fails after its healthy deadline.
+   * Pushes the data-plane images, has the data node pull them, and waits for the ones that a deploy needs first. On a
+   * busy machine, a deployment that waits for an image misses its healthy deadline.
    */
   distributeFirst(onLine: (line: string) => void): Promise<string> {
     return this.transfer(onLine, DATA_PLANE_IMAGES, [this.env.dataPlane.node], FIRST_IMAGES);
   }
 
-  /** Pushes all images, and waits until both nodes have them: no deploy and no failover waits for a transfer then. */
+  /** Pushes all images and waits until both nodes have them, so that no deploy or failover waits for a pull. */
   distribute(onLine: (line: string) => void): Promise<string> {
     const roles = [...new Set([...DATA_PLANE_IMAGES, ...IMAGE_ROLES])];
     return this.transfer(
@@ -100,16 +109,18 @@ export class LabRegistry {
     );
   }
 
-  /** Pushes all images under the given tags, as an operator's own pipeline would. Pins nothing, and no node pulls. */
+  /**
+   * Pushes all images under the given tags, as an operator's CI pipeline would. Does not pin digests or pull to nodes.
+   */
   async publish(tagOf: (role: ImageRole) => string, onLine: (line: string) => void): Promise<void> {
     await this.waitForRegistry();
     for (const role of IMAGE_ROLES) await this.pushOne(role, UNPINNED_IMAGES[role], onLine, tagOf(role));
   }
 
   /**
-   * Pushes changed images, and has nodes pull each as soon as the registry has it. Writes the lock file when all are
-   * pushed. Waits for a registry that is still starting.
-   * @param awaited images that the nodes have when it returns
+   * Pushes changed images, and has the nodes pull each one as soon as it is pushed. Then writes the lock file. Waits
+   * for the registry if it is still starting.
+   * @param awaited images that the nodes must have pulled before this returns
    */
   private async transfer(
     onLine: (line: string) => void,
@@ -125,13 +136,13 @@ export class LabRegistry {
       return { engine, done: engine.ready() };
     });
     const needed: Promise<void>[] = [];
-    // One after the other: a shared base is sent once, and the nodes have most images by the time that the last is pushed.
+    // Push sequentially: shared layers are sent once, and the nodes have most images by the time the last is pushed.
     for (const role of roles) {
       const image = await this.pushOne(role, before[role], onLine);
       entries.push([role, image]);
       for (const pull of pulls) {
         pull.done = pull.done.then(() => pull.engine.pull(imageReference(this.env.images[role], image), onLine));
-        // Thrown below, or by the next transfer; until then it must not count as unhandled.
+        // Avoid an unhandled rejection. The error is thrown below, or by the next transfer.
         pull.done.catch(() => undefined);
         if (awaited.includes(role)) needed.push(pull.done);
       }
@@ -173,7 +184,7 @@ export class LabRegistry {
     return status === 0 ? output.trim() : undefined;
   }
 
-  /** @throws Error when the registry does not answer in time */
+  /** Waits until the registry responds. @throws Error on timeout */
   private async waitForRegistry(): Promise<void> {
     const [host] = operatorRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
       "/",
@@ -189,7 +200,7 @@ export class LabRegistry {
   }
 }
 
-/** The engine inside a node. */
+/** The Docker daemon inside a lab node. */
 class NodeEngine {
   private present: ReadonlySet<string> = new Set();
 
@@ -198,7 +209,7 @@ class NodeEngine {
     private readonly engine: Engine,
   ) {}
 
-  /** Waits until it answers, and looks what it has. */
+  /** Waits until the Docker daemon responds, then records which images it has. */
   async ready(): Promise<void> {
     for (let tries = 0; ; tries++) {
       try {

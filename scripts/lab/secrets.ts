@@ -1,4 +1,7 @@
-/** Fills the lab's secret store with every secret that a job reads. Values are made here, stay as they are on later runs, and are shown nowhere. */
+/**
+ * Fills the lab's secret store with every secret that a job reads. Values are generated once, kept on later runs, and
+ * never printed.
+ */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { UnexpectedResponse } from "../systems/http";
@@ -10,14 +13,17 @@ import { VaultClient } from "../systems/vault";
 import { VaultSecretStore } from "../systems/vault-secret-store";
 import { ConsulClient } from "../systems/consul/client";
 
-/** What the doubles ask for although the app does not require it: the exchange wants a key and a signature, the alert sink a token. */
+/**
+ * Secrets that are optional for the app but required by the test doubles: the exchange needs a key and a signature, and
+ * the alert sink a token.
+ */
 const ASKED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
 
 const SNAPSHOT_TOKEN = SECRETS.find(({ field }) => field === "CONSUL_SNAPSHOT_TOKEN")!;
 
 /**
- * A value for every secret that the lab's jobs cannot do without, by path.
- * @param known what the lab has made elsewhere, by field
+ * Generates a value for every secret that the lab's jobs require, grouped by path.
+ * @param known values to use instead of generated ones, by field
  */
 export function labSecrets(
   env: Environment,
@@ -31,7 +37,7 @@ export function labSecrets(
       (secret.required || ASKED_BY_DOUBLES.has(secret.field) || Object.hasOwn(known, secret.field)),
   );
   for (const secret of SECRETS) if (secret.readers.length > 0) paths.set(secret.path, paths.get(secret.path) ?? {});
-  // Derived ones last: they are made of the others.
+  // Compute derived secrets last, because they depend on the others.
   for (const secret of [...wanted].sort((a, b) => Number(a.origin === "derived") - Number(b.origin === "derived"))) {
     values[secret.field] = known[secret.field] ?? valueOf(secret, env, values);
     paths.get(secret.path)![secret.field] = values[secret.field];
@@ -40,14 +46,17 @@ export function labSecrets(
 }
 
 function valueOf(secret: Secret, env: Environment, made: Readonly<Record<string, string>>): string {
-  // What only a person has elsewhere, a double takes any value for.
+  // Secrets that an operator normally supplies are generated too: the test doubles accept any value.
   return secret.origin === "derived" ? derivationOf(secret).make(env, made) : generatedValue(secret.field);
 }
 
 export class LabSecrets {
   private readonly store: SecretStore;
 
-  /** @param consul with a token that may make tokens: Consul gives its snapshots to one that may write ACLs, and no job has the lab's own */
+  /**
+   * @param consul endpoint whose token may create tokens. Consul snapshots need a token with ACL write access, and no
+   * job gets the lab's own token
+   */
   constructor(
     private readonly env: Environment,
     vault: Endpoint | undefined,
@@ -60,9 +69,9 @@ export class LabSecrets {
   }
 
   /**
-   * Writes each path that is not there yet.
-   * @returns how many were written
-   * @throws Error when the store or Consul answers otherwise than both should; what was written stays
+   * Writes each secret path that does not exist yet.
+   * @returns the number of paths written
+   * @throws Error on an unexpected response from the store or Consul; paths already written are kept
    */
   async fill(): Promise<number> {
     const known: Record<string, string> = {};
@@ -81,21 +90,21 @@ export class LabSecrets {
     return written;
   }
 
-  /** Every value, for a search through what must not hold any. */
+  /** Returns all secret values, so that output can be searched for leaks. */
   async values(): Promise<string[]> {
     const all: string[] = [];
     for (const path of labSecrets(this.env).keys()) all.push(...Object.values((await this.read(path)) ?? {}));
     return all;
   }
 
-  /** Undefined when the secret is missing or deleted. */
+  /** Returns a secret's fields, or undefined if it is missing or deleted. */
   private async read(path: string): Promise<Readonly<Record<string, string>> | undefined> {
     const secret = await this.store.read(path);
     return secret && !secret.deleted ? secret.fields : undefined;
   }
 }
 
-/** Makes a token for the backup's snapshots of Consul. */
+/** Creates the Consul token that the backup job uses to take snapshots. */
 async function snapshotToken({ address, token, caPem }: Endpoint): Promise<string> {
   const consul = new ConsulClient(address, { ca: caPem }, token);
   return consul.createToken("gvfx-backup: snapshots of Consul", "global-management").catch((error: unknown) => {

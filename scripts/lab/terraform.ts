@@ -1,4 +1,4 @@
-/** The lab's stacks. */
+/** Lists and synthesizes the lab's Terraform stacks. */
 import { join } from "node:path";
 import { STACK_IDS } from "../../contracts/stacks";
 import { loadEnvironment, selectorOf } from "../../environments/load";
@@ -6,12 +6,15 @@ import { outputFolder } from "../../environments/output";
 import { run } from "../systems/run";
 
 export const OUTPUT_FOLDER = outputFolder("lab");
-/** In the order of their dependencies. */
+/** The lab's stacks in dependency order. */
 export const LAB_STACKS = ["lab", ...STACK_IDS] as const;
 
 const LOGS = ".gvfx/lab/logs";
 
-/** Writes the five stacks; the digests are those that the lock file has now. @param environment @default the lab, as it was loaded here */
+/**
+ * Synthesizes the five stacks with the lock file's current image digests.
+ * @param environment value for GVFX_ENV. @default the lab environment that this process loaded
+ */
 export async function synthesizeLab(environment = selectorOf("lab")): Promise<void> {
   await run(process.execPath, ["scripts/synth.cjs"], {
     env: { GVFX_ENV: environment, CDKTF_OUTDIR: outputFolder(loadEnvironment(environment).name) },

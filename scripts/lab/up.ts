@@ -1,4 +1,7 @@
-/** `gvfx lab up`: from images to five healthy stacks. Every step checks what exists already, so a second run, or one after a crash, does only the rest. */
+/**
+ * `gvfx lab up`: builds the images and deploys the five stacks. Every step is idempotent, so a repeated or interrupted
+ * run does only the remaining work.
+ */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { selectorOf } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
@@ -32,7 +35,7 @@ import { openClaims } from "../procedure/open-claims";
 export interface UpOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
   readonly appSource?: AppSource;
-  /** Who is to run the worker. @default nomad in a new lab, the present owner in any other */
+  /** Side that should run the worker. @default nomad in a new lab, otherwise the current owner */
   readonly owner?: Side;
   readonly terminal: boolean;
   readonly write: (line: string) => void;
@@ -41,8 +44,9 @@ export interface UpOptions {
 export const TIMINGS_FILE = ".gvfx/lab/timings.json";
 
 /**
+ * Builds and deploys the lab.
  * @returns how long each step took
- * @throws Error that says which step failed and what to do; what is there stays, and the next run goes on from it
+ * @throws Error that names the failed step and the fix; completed steps are kept, and the next run resumes after them
  */
 export async function labUp(
   env: Environment,
@@ -123,7 +127,8 @@ export async function labUp(
   const platform: Steps = [
     { parallel: [machines, [firstImages]] },
     synth,
-    // The app's own images are gigabytes: a job that starts during their transfer can miss its healthy deadline.
+    // The real app's images are gigabytes, so transfer them first: a job that starts during the transfer can miss its
+    // healthy deadline.
     ...(appSource ? [allImages, ...dataPlane] : [{ parallel: [dataPlane, [allImages]] }]),
     synth,
     // Until the worker has an owner, these two stacks do not need each other.
@@ -158,20 +163,23 @@ export async function labUp(
   return timings;
 }
 
-/** Names of the images that are built here. */
+/** Returns the names of the lab images that are built from this repository. */
 function ownImages({ images, sources, tailnet }: Lab): string[] {
   const all = [...Object.values(images), ...Object.values(sources), ...(tailnet ? [tailnet.control] : [])];
   return [...new Set(all.flatMap((image) => /^gvfx-lab\/([\w-]+):lab$/.exec(image)?.[1] ?? []))];
 }
 
-/** The states hold every secret of the lab, and Terraform makes them readable for all users. Only the owner may open their folder. */
+/**
+ * Restricts the state folder to its owner. The states hold every secret of the lab, and Terraform writes them
+ * world-readable.
+ */
 function keepPrivate({ backend }: Environment): void {
   if (backend.kind !== "local") return;
   mkdirSync(backend.folder, { recursive: true });
   chmodSync(backend.folder, 0o700);
 }
 
-/** @throws Error that lists everything that prevents a start */
+/** Checks for Docker, Terraform and ssh, and for a conflicting lab. @throws Error that lists every problem found */
 async function checkMachine(env: Environment, lab: Lab): Promise<void> {
   const answers = async (program: string, ...args: string[]): Promise<string | undefined> =>
     run(program, args).then(
@@ -213,14 +221,14 @@ async function checkMachine(env: Environment, lab: Lab): Promise<void> {
     throw new Error(`the lab cannot start, nothing was changed:\n${missing.map((line) => `  ${line}`).join("\n")}`);
 }
 
-/** Subnet of an existing lab, if it is not the environment's. */
+/** Returns the subnet of an existing lab network if it differs from the environment's. */
 async function otherNetwork(engine: Engine, { network }: Lab): Promise<string | undefined> {
   const subnet = "{{(index .IPAM.Config 0).Subnet}}";
   const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
 }
 
-/** Which parts of a lab are real, and which are doubles. */
+/** Formats a table of which lab components are real and which are test doubles. */
 export function partsTable(lab: Lab, appSource?: AppSource): string {
   const real = appSource
     ? builtImages(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
@@ -264,7 +272,7 @@ export function partsTable(lab: Lab, appSource?: AppSource): string {
   return rows.map(([part, is]) => `  ${part.padEnd(width)}  ${is}`).join("\n");
 }
 
-/** Addresses of the lab for its user. */
+/** Formats the URLs of the lab's frontend, API and cluster services. */
 export function entrances(env: Environment, lab: Lab): string {
   const on = (machine: string, port: number): string => {
     const entry = lab.published.find((p) => p.machine === machine && p.port === port);

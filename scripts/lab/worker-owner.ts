@@ -1,9 +1,8 @@
 /**
- * The last step of `gvfx lab up`: a new lab's worker is Nomad's to run. The key
- * begins as "legacy", as before a cutover, and with it the worker only stands by.
- * The worker is given once in a lab's life: the next `up` does not overrule an
- * operator or a roll-back that changed the owner. Consul itself remembers it: an
- * unchanged key has the index with which it was made.
+ * The last step of `gvfx lab up`: hands the worker to Nomad in a new lab. The owner key starts as "legacy", as before a
+ * cutover, which keeps Nomad's worker on standby. The handover happens only once per lab, so a later `up` does not
+ * override an operator or a rollback. A key that was never changed is recognized by its ModifyIndex, which equals its
+ * CreateIndex.
  */
 import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";
@@ -17,17 +16,24 @@ import { textGiven } from "../worker/text";
 
 export interface OwnerStepOptions extends Pick<GiveOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: Commands;
-  /** Value of `--owner`: "nomad" always gives the worker to Nomad, "legacy" leaves the owner as it is. @default given once */
+  /**
+   * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner. @default hand over
+   * on the first run only
+   */
   readonly choice: Side | undefined;
-  /** Stops a legacy worker without a lease, which would run beside Nomad's. A new legacy host starts one, too. */
+  /**
+   * Stops a legacy worker that runs without the lease, and would therefore run alongside Nomad's. A new legacy host
+   * also starts such a worker.
+   */
   readonly stopLegacy: () => Promise<void>;
-  /** @default that of a hand-over */
+  /** How long to wait for the worker to run. @default the handover's default timeout */
   readonly timeout?: Duration;
 }
 
 /**
- * @returns what was done, for the step's line
- * @throws Error when the worker is Nomad's and does not run in time
+ * Hands the worker to Nomad, unless `choice` or an earlier change of owner prevents it.
+ * @returns a summary for the step's progress line
+ * @throws Error when Nomad owns the worker and it does not start in time
  */
 export async function giveWorkerOnce(
   sources: LeaseSources,

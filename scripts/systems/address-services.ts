@@ -1,7 +1,7 @@
 /** Services that report a caller's public address (`egress.askedAt`). */
 import { isIPv4 } from "node:net";
 
-/** The IPv4 address that most of them report. Other answers, such as a maintenance page, do not count. */
+/** Returns the IPv4 address that most responses contain. Ignores other responses, such as a maintenance page. */
 export function mostReportedAddress(responses: readonly string[]): string | undefined {
   const addresses = responses.map((response) => response.trim()).filter((response) => isIPv4(response));
   const votes = (address: string): number => addresses.filter((other) => other === address).length;

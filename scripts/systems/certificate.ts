@@ -5,7 +5,10 @@ import { Unreachable } from "./http";
 
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
-/** When a server's certificate expires. No data is sent, so an expired one is read too. @throws Unreachable */
+/**
+ * Returns the expiry time of a server's certificate. Skips verification so that expired certificates can be read; no
+ * data is sent. @throws Unreachable
+ */
 export function readCertificateExpiry(url: string): Promise<Date> {
   const { hostname: host, port } = new URL(url);
   return new Promise((resolve, reject) => {

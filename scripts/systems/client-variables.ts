@@ -8,19 +8,22 @@ import type { TransportOptions } from "./http";
 export type ReadFile = (path: string) => string;
 type Product = "CONSUL" | "NOMAD" | "VAULT";
 
-/** Without the CA, which each product finds in its own way. */
+/** TLS and basic auth settings of a client. Excludes the CA, which each product looks up differently. */
 export type ClientSettings = Pick<TransportOptions, "serverName" | "cert" | "key" | "skipVerify" | "auth">;
 
 export function readVariable(variables: Variables, name: string): string | undefined {
   return variables[name]?.trim() || undefined;
 }
 
-/** @param problem follows the variable's name. It must not quote a value that may be secret */
+/**
+ * Throws an error that rejects an environment variable. @param problem text that follows the variable's name; must not
+ * quote a value that may be secret
+ */
 export function refuseVariable(name: string, problem: string, fix: string = `unset ${name}`): never {
   throw new ProblemError("unsupported-variable", { name }, `${name} ${problem}, so nothing was sent.\nFix: ${fix}`);
 }
 
-/** Accepts the spellings of Go's ParseBool. */
+/** Parses a boolean environment variable, accepting the spellings of Go's ParseBool. */
 export function readBoolean(variables: Variables, name: string): boolean | undefined {
   const value = readVariable(variables, name);
   if (value === undefined) return undefined;
@@ -42,7 +45,7 @@ export function readNamedFile(variables: Variables, name: string, read: ReadFile
   }
 }
 
-/** The CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
+/** Reads the CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
 export function readProductCa(product: Product, variables: Variables, readFile: ReadFile): string | undefined {
   return (
     readNamedFile(variables, `${product}_CACERT`, readFile) ??
@@ -51,7 +54,7 @@ export function readProductCa(product: Product, variables: Variables, readFile: 
   );
 }
 
-/** The certificates of all files in a folder and below it. */
+/** Concatenates all PEM certificate files in a folder, recursively. */
 function readCaFolder(folder: string, readFile: ReadFile): string {
   const certificates = readdirSync(folder, { recursive: true, encoding: "utf8" })
     .map((name) => join(folder, name))
@@ -62,7 +65,7 @@ function readCaFolder(folder: string, readFile: ReadFile): string {
   return certificates.join("\n");
 }
 
-/** @returns undefined when none of the variables is set */
+/** Reads a product's TLS and basic auth settings from its environment variables. @returns undefined when none is set */
 export function readClientSettings(
   product: Product,
   variables: Variables,
@@ -89,7 +92,7 @@ export function readClientSettings(
   return settings.length > 0 ? Object.fromEntries(settings) : undefined;
 }
 
-/** As in Consul's CLI, the file wins unless it is empty. */
+/** Reads the Consul token. As in Consul's CLI, a non-empty CONSUL_HTTP_TOKEN_FILE overrides CONSUL_HTTP_TOKEN. */
 export function readConsulToken(variables: Variables, readFile: ReadFile): string | undefined {
   return (
     readNamedFile(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() || readVariable(variables, "CONSUL_HTTP_TOKEN")

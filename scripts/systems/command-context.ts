@@ -7,7 +7,7 @@ import { connect } from "./connect";
 import type { Connection } from "./connection";
 import { checkEnvironment } from "./example-guard";
 
-/** `env` and `connection` are loaded on first use. */
+/** The context passed to a command's handler. `env` and `connection` are loaded on first use. */
 export interface CommandContext extends ResolvedIo {
   readonly env: Environment;
   readonly connection: Connection;

@@ -3,9 +3,10 @@ import type { Environment } from "../../environments/schema";
 import { isDisposable } from "./connect";
 
 /**
- * @param what this command does to the environment
- * @param inLab the same where nobody is disturbed
- * @throws Error unless it is a lab, or was named
+ * Requires `--confirm <environment name>`, except in a lab.
+ * @param what the command's effect on the environment, for the error message
+ * @param inLab the equivalent command for rehearsing in the lab
+ * @throws Error when the confirmation is missing
  */
 export function requireConfirmation(env: Environment, confirm: string | undefined, what: string, inLab: string): void {
   if (!isDisposable(env) && confirm !== env.name)

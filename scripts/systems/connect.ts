@@ -16,7 +16,10 @@ import { formatOperatorEndpoints, operatorExports } from "./operator/endpoints";
 import { operatorHints } from "./operator/hints";
 import { operatorVariables } from "./operator/variables";
 
-/** Lazy: sends no request and reads no credential until it is used. @param engine runs a lab's machines */
+/**
+ * Returns a lazy connection, which sends no request and reads no credential until it is used. @param engine the Docker
+ * daemon that runs a lab's machines
+ */
 export function connect(
   env: Environment,
   variables: Variables = process.env,
@@ -32,7 +35,10 @@ export function commandHints(env: Environment): CommandHints {
   return env.lab ? labHints(env.nomad.namespace) : operatorHints(env);
 }
 
-/** Whether it may be disrupted without confirmation: it has no users, and `npm run lab` recreates it. */
+/**
+ * Whether an environment may be disrupted without confirmation. True for a lab: it has no users, and `npm run lab`
+ * recreates it.
+ */
 export function isDisposable({ lab }: Pick<Environment, "lab">): boolean {
   return lab !== undefined;
 }

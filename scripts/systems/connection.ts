@@ -13,7 +13,7 @@ import type { VaultClient } from "./vault";
 /** The least privileged Nomad token that a command needs. */
 export type NomadRole = "reader" | "operator" | "cutover-operator" | "management";
 
-/** Outputs of the stacks that have the tokens. */
+/** The stack and Terraform output that hold each role's Nomad token. */
 export const NOMAD_TOKENS: Readonly<Record<NomadRole, { readonly stack: string; readonly output: string }>> = {
   reader: { stack: "foundation", output: "reader-token" },
   operator: { stack: "foundation", output: "operator-token" },
@@ -22,9 +22,9 @@ export const NOMAD_TOKENS: Readonly<Record<NomadRole, { readonly stack: string; 
 };
 
 export interface ConsulEndpoint {
-  /** One or more servers; the first is the one shown in messages. */
+  /** Addresses of one or more servers; the first is shown in messages. */
   readonly addresses: readonly string[];
-  /** The cutover operator's. */
+  /** The cutover operator's Consul token. */
   readonly token: string;
   readonly transport: TransportOptions;
   /** The variable that names the CA file, for messages; unset in a lab. */
@@ -47,38 +47,57 @@ export interface ProbeHost extends Party {
 }
 
 export interface Connection {
-  /** With the host keys that are known only once a lab is up. */
+  /** The environment, including the SSH host keys that are known only once a lab is up. */
   readonly env: Environment;
   /** The process environment. A secret that is set here overrides the secret store. */
   readonly variables: Variables;
-  /** The credentials that are set, with the rights of a deploy. @throws Error when a variable names a file that cannot be read */
+  /**
+   * Returns the available credentials, which have deploy permissions. @throws Error when a variable names a file that
+   * cannot be read
+   */
   credentials(): Credentials;
   /** The SSH private key file. @default the operator's SSH configuration */
   identityFile(): string | undefined;
-  /** @throws MissingCredential */
+  /** Returns Nomad's addresses with a token for the role. @throws MissingCredential */
   nomad(role: NomadRole): NomadEndpoint;
-  /** @throws MissingCredential, except for "anybody" */
+  /**
+   * Returns Consul's addresses and token. @throws MissingCredential when there is no token, unless called with
+   * "anybody"
+   */
   consul(): ConsulEndpoint;
   consul(who: "anybody"): Omit<ConsulEndpoint, "token"> & Partial<Pick<ConsulEndpoint, "token">>;
   /**
-   * Vault, or without one Nomad Variables, with the operator's token unless NOMAD_TOKEN names another.
-   * @param purpose what the token must be good for, in a few words
+   * Returns the secret store: Vault if the environment has one, otherwise Nomad Variables with NOMAD_TOKEN or the
+   * operator's token.
+   * @param purpose what the token must permit, for the error message
    * @throws MissingCredential
    */
   secrets(purpose: string): SecretStore;
-  /** Vault's own API, for what is not a secret. @throws MissingCredential, or Error when the environment has no Vault */
+  /**
+   * Returns a Vault client, for operations other than reading and writing secrets. @throws MissingCredential, or Error
+   * when the environment has no Vault
+   */
   vault(purpose: string, transport?: TransportOptions): VaultClient;
-  /** @param name of an app node, or "legacy" @throws Error when there is none, or its host key is unknown */
+  /**
+   * Returns a machine's SSH target. @param name an app node's name, or "legacy" @throws Error when the machine or its
+   * host key is unknown
+   */
   machine(name: string): SshTarget;
   /**
-   * URLs of interchangeable services; in a lab, the published ones.
-   * @param what name of the service there, for the error message
+   * Returns the URLs of a service's interchangeable instances; in a lab, those of their published ports.
+   * @param what the service's name, for the error message
    * @throws Error when none can be reached
    */
   urls(what: string, services: readonly ServiceAddress[]): string[];
-  /** Translates a cluster address, `host:port`, for this machine. @throws Error when it is not published */
+  /**
+   * Translates a cluster address, `host:port`, to one reachable from this machine. @throws Error when a lab does not
+   * publish the port
+   */
   translateAddress(address: string): string;
-  /** Machines from which access can be tested, the operator's own among them. @throws Error when the environment has no tailnet */
+  /**
+   * Returns the machines from which network access can be tested, including the operator's. @throws Error when the
+   * environment has no tailnet
+   */
   probeHosts(): readonly ProbeHost[];
   /** Reads /state from a worker's lease program. */
   workerState(worker: RegisteredWorker): Promise<unknown>;
@@ -98,7 +117,7 @@ export function ifCredentialed<T>(open: () => T): T | undefined {
 export interface CommandHints {
   readonly deploy: string;
   readonly deployStack: (stack: string) => string;
-  /** What a deploy of a stack would change. */
+  /** Shows what deploying a stack would change. */
   readonly diffStack: (stack: string) => string;
   readonly status: string;
   readonly lease: string;
@@ -114,13 +133,13 @@ export interface CommandHints {
   readonly reschedule: (allocation: string) => string;
   /** Shows the logs of a machine or one of its units. */
   readonly machine: (name: string, unit?: "nomad") => string;
-  /** Diagnoses Consul's servers. @param name of an unhealthy server */
+  /** Diagnoses Consul's servers. @param name an unhealthy server's name */
   readonly consul: (name?: string) => string;
   readonly vault: string;
   readonly sealed: string;
   /** Lists Nomad's configuration files on a node. */
   readonly configuration: (node: string) => string;
-  /** Runs a shell command on the legacy host. @param command without single quotes */
+  /** Runs a shell command on the legacy host. @param command must not contain single quotes */
   readonly onLegacy: (command: string) => string;
   /** "Vault" or "OpenBao". */
   readonly vaultName: string;
@@ -129,11 +148,11 @@ export interface CommandHints {
 /** Options of `gvfx open`. */
 export interface OpenOptions {
   readonly tokens: boolean;
-  /** Shell exports instead. */
+  /** Whether to print shell exports instead of URLs. */
   readonly env: boolean;
 }
 
-/** An allocation of the worker that Consul's catalog has. */
+/** A worker allocation registered in Consul's catalog. */
 export interface RegisteredWorker {
   readonly allocation: string;
   readonly node: string;

@@ -14,7 +14,7 @@ import type { VaultCredentials } from "./vault-credentials";
 /** The operator's credentials; each may be missing. */
 export interface Credentials extends VaultCredentials {
   readonly consulToken?: string;
-  /** PEM of the CA of Consul's certificates. */
+  /** The CA that signed Consul's certificates, in PEM. */
   readonly consulCa?: string;
   readonly consulClient?: ClientSettings;
   readonly registryCa?: string;
@@ -26,7 +26,7 @@ export interface Credentials extends VaultCredentials {
 /** A request was not sent because a credential is missing. The message names it and its source. */
 export class MissingCredential extends Error {}
 
-/** A server does not accept a token at all, which is as good as having none. */
+/** A server rejected the token as invalid. Handled like a missing credential. */
 export class RejectedToken extends MissingCredential {}
 
 const SECRET_VARIABLES = [
@@ -44,13 +44,16 @@ const SECRET_VARIABLES = [
   "CONVEX_DEPLOY_KEY",
 ];
 
-/** For programs that need no credentials: ssh forwards variables that the operator's configuration names (SendEnv). */
+/**
+ * Removes credentials from an environment, for programs that need none. ssh would forward any that the operator's
+ * SendEnv setting matches.
+ */
 export function withoutCredentials(variables: Variables): Variables {
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !SECRET_VARIABLES.includes(name)));
 }
 
 /**
- * All but Vault's, which are read only where the environment has a Vault.
+ * Reads all credentials except Vault's, which are read only if the environment has a Vault.
  * @param readFile reads a PEM file by its path
  * @throws Error when a variable names a file that cannot be read
  */
@@ -72,7 +75,7 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
   };
 }
 
-/** What must never be printed. */
+/** Returns the credential values that must be redacted from output. */
 export function listSecretValues({ consulToken, vaultToken, vultrKey, tailscale, registry }: Credentials): string[] {
   const ofTailscale =
     tailscale === undefined ? undefined : "apiKey" in tailscale ? tailscale.apiKey : tailscale.clientSecret;

@@ -9,7 +9,7 @@ import type { Variables } from "../command/io";
 import { DOCKER_HUB, IDENTITY_TOKEN_USER, registryName, type RegistryCredentials } from "./registry";
 import { run } from "./run";
 
-/** Docker stores Docker Hub's login under this key, and asks helpers for it. */
+/** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
 export const HUB_KEY = "https://index.docker.io/v1/";
 /** Long enough to unlock a keychain. */
 const HELPER_TIMEOUT = Duration.minutes(1);
@@ -22,12 +22,13 @@ const configSchema = z.object({
 });
 const helperSchema = z.object({ Username: z.string(), Secret: z.string() });
 
-/** The registry that a key of `auths` or `credHelpers` names. A key may be a URL. */
+/** Returns the registry name for a key of `auths` or `credHelpers`, which may be a URL. */
 export function registryOfKey(key: string): string {
   return registryName(key.replace(/^https?:\/\//, "").split("/")[0]);
 }
 
 /**
+ * Reads the credentials that `docker login` stored for a registry.
  * @returns undefined when the operator is not logged in to the registry
  * @throws ProblemError when the config file or its helper is broken
  */
@@ -73,7 +74,7 @@ async function askHelper(
   if (output.includes("credentials not found")) return undefined;
   const answer = parseJson(helperSchema, output);
   if (answer) return answer.Secret ? { username: answer.Username, password: answer.Secret } : undefined;
-  // Its output is not shown: it may hold the password.
+  // Omit the helper's output from the error: it may contain the password.
   throw new ProblemError(
     "credential-helper-failed",
     { helper, registry },

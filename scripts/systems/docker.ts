@@ -1,7 +1,10 @@
-/** The container engine, called through its own program: contexts, DOCKER_HOST and Docker Desktop work as they do for the operator. */
+/**
+ * Client for the Docker daemon. It runs the `docker` CLI, so the operator's contexts, DOCKER_HOST and Docker Desktop
+ * all apply.
+ */
 import { spawn } from "node:child_process";
 
-/** Why a call of the engine failed. */
+/** Why a Docker command failed. */
 export type EngineFailure = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
 
 export class EngineError extends Error {
@@ -21,26 +24,26 @@ export interface EngineResponse {
 }
 
 export interface EngineCall {
-  /** Ends the program. */
+  /** Terminates the Docker command when aborted. */
   readonly signal?: AbortSignal;
   /** Written to standard input. @default none */
   readonly input?: string;
 }
 
-/** A container as the engine describes it. */
+/** A container's state, from `docker container inspect`. */
 export interface ContainerState {
   readonly id: string;
   readonly name: string;
   readonly running: boolean;
   readonly paused: boolean;
-  /** How often the engine started it again by itself. */
+  /** Number of times that Docker restarted the container automatically. */
   readonly restarts: number;
   readonly exitCode: number;
   readonly startedAt: string;
-  /** The container's own health check; undefined when it has none. */
+  /** Status of the container's Docker health check; undefined if it has none. */
   readonly health: string | undefined;
   readonly networks: readonly ContainerNetwork[];
-  /** Container whose network it uses; it has none of its own then. */
+  /** The container whose network namespace this one shares, if any. */
   readonly networkOf: string | undefined;
 }
 
@@ -72,8 +75,8 @@ interface Inspected {
 
 export class Engine {
   /**
-   * @param command the program and what comes before every call's arguments
-   * @param within container whose own engine this is; undefined for the operator's
+   * @param command the executable, and arguments that precede those of every call
+   * @param within the container that this daemon runs in; undefined for the operator's daemon
    */
   constructor(
     private readonly command: readonly [string, ...string[]] = ["docker"],
@@ -81,14 +84,14 @@ export class Engine {
     private readonly within?: string,
   ) {}
 
-  /** The engine that runs inside a container of this one. */
+  /** Returns a client for the Docker daemon that runs inside a container (Docker-in-Docker). */
   inside(container: string): Engine {
     return new Engine([...this.command, "exec", container, "docker"], this.variables, container);
   }
 
   /**
-   * Runs the program to its end, and accepts any exit status.
-   * @throws EngineError when the program is missing or no engine answers
+   * Runs a Docker command and returns its result, whatever the exit status.
+   * @throws EngineError when the CLI is missing or the daemon does not respond
    */
   async call(args: readonly string[], { signal, input }: EngineCall = {}): Promise<EngineResponse> {
     const [program, ...before] = this.command;
@@ -101,7 +104,7 @@ export class Engine {
     let stderr = "";
     child.stdout!.setEncoding("utf8").on("data", (text: string) => (output += text));
     child.stderr!.setEncoding("utf8").on("data", (text: string) => (stderr += text));
-    // A program may end before it has read everything: its status tells whether that is an error.
+    // Ignore write errors: the command may exit before reading all input, and its exit status reports any failure.
     child.stdin?.on("error", () => undefined).end(input);
     const status = await new Promise<number>((done, failed) => {
       child.once("error", (error) => failed(this.toSpawnError(error)));
@@ -113,8 +116,8 @@ export class Engine {
   }
 
   /**
-   * Standard output of a call that must work.
-   * @throws EngineError with what the engine said
+   * Runs a Docker command and returns its standard output.
+   * @throws EngineError with Docker's message, when the command fails
    */
   async text(args: readonly string[], options: EngineCall = {}): Promise<string> {
     const { status, output, stderr } = await this.call(args, options);
@@ -126,12 +129,15 @@ export class Engine {
     );
   }
 
-  /** Non-empty lines of standard output. */
+  /** Runs a Docker command and returns its non-empty output lines. */
   async lines(args: readonly string[], options: EngineCall = {}): Promise<string[]> {
     return (await this.text(args, options)).split("\n").filter((line) => line !== "");
   }
 
-  /** Runs the program with this process's own standard streams, and returns its status. An interrupt at the terminal ends that program, not this process. */
+  /**
+   * Runs a Docker command attached to this process's standard streams, and returns its exit status. Ctrl-C ends the
+   * command, not this process.
+   */
   runInteractive(args: readonly string[]): Promise<number> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], { env: this.variables, stdio: "inherit" });
@@ -143,7 +149,7 @@ export class Engine {
     }).finally(() => process.removeListener("SIGINT", wait));
   }
 
-  /** Gives each line of a program's output as it comes; returns its status. */
+  /** Runs a Docker command, streams each output line to `onLine`, and returns the exit status. */
   follow(args: readonly string[], onLine: (line: string) => void, { signal, input }: EngineCall = {}): Promise<number> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
@@ -169,11 +175,11 @@ export class Engine {
     }).finally(() => signal?.removeEventListener("abort", stop));
   }
 
-  /** Those of the named containers that exist. */
+  /** Returns the state of each named container, omitting those that do not exist. */
   async inspect(names: readonly string[]): Promise<ContainerState[]> {
     if (names.length === 0) return [];
     const { output, status, stderr } = await this.call(["container", "inspect", ...names]);
-    // Missing ones fail the call; those that exist are printed all the same.
+    // A missing container makes the command fail, but the existing ones are still printed.
     if (status !== 0 && !/No such container/i.test(stderr))
       throw new EngineError("failed", `docker container inspect failed: ${stderr.trim()}`);
     return (JSON.parse(output || "[]") as Inspected[]).map((it) => ({

@@ -1,4 +1,7 @@
-/** Keeps commands away from the worked example's addresses. A command is guarded unless it is exempted here. */
+/**
+ * Prevents commands from connecting to the example configuration's placeholder addresses. Every command is guarded
+ * unless it is exempted here.
+ */
 import type { Command } from "commander";
 import { filledIn } from "../../environments/documentation";
 import { fileOf } from "../../environments/load";
@@ -6,9 +9,12 @@ import type { Environment } from "../../environments/schema";
 import { blockExampleHosts, refuseExampleHost } from "./example-hosts";
 import { commandPath } from "../command/invocation";
 
-/** They never connect to the cluster, except doctor, which lists the example's values instead, and lab, which needs a lab. */
+/**
+ * Commands exempt from the guard. They never connect to the cluster, except `doctor`, which lists the example values
+ * instead, and `lab`, which requires a lab.
+ */
 const WITHOUT_CLUSTER = /^(preview|render|docs|review|images|hcp|doctor|lab)\b/;
-/** Docker connects for them, so the transports' check does not apply. */
+/** Commands that connect through Docker, and so bypass the check in the HTTP and SSH transports. */
 const PUSHING = ["images push", "images mirror"];
 
 const guarded = new WeakSet<Command>();

@@ -1,18 +1,25 @@
-/** Hosts of the worked example that the environment still names. The HTTP and SSH transports refuse them. */
+/**
+ * Tracks the example configuration's hosts that are still in the environment file. The HTTP and SSH transports refuse
+ * to connect to them.
+ */
 import { ProblemError } from "../../contracts/problem";
 import { exampleHosts, hostsIn } from "../../environments/documentation";
 
-/** A process works on one environment, and the transports are not given it. */
+/** The blocked hosts. Module state, because a process uses one environment and the transports have no access to it. */
 let blocked: { readonly file: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
-/** @param file that the environment is written in */
+/**
+ * Blocks connections to the example hosts that remain in the environment. @param file the environment file, for the
+ * error message
+ */
 export function blockExampleHosts(environment: object, file: string): void {
   blocked = { file, hosts: exampleHosts(environment) };
 }
 
 /**
+ * Refuses to connect to a blocked example host.
  * @param address a host, with or without scheme, user and port
- * @throws ProblemError when the host is the example's
+ * @throws ProblemError when the host is blocked
  */
 export function refuseExampleHost(address: string): void {
   for (const host of hostsIn(address)) {

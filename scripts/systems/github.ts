@@ -4,12 +4,12 @@ import { json, request, UnexpectedResponse, type HttpResponse } from "./http";
 import { isRecord, parseJson } from "../command/json";
 
 export interface PullRequest {
-  /** "https://api.github.com", or an Enterprise server's. */
+  /** Base URL of the API: "https://api.github.com", or that of a GitHub Enterprise server. */
   readonly api: string;
-  /** "owner/name". */
+  /** The repository, as "owner/name". */
   readonly repository: string;
   readonly number: number;
-  /** May write comments of pull requests, and needs nothing else: a job's, an app's, or a person's. */
+  /** A workflow, app or personal token. It only needs permission to write pull request comments. */
   readonly token: string;
 }
 
@@ -22,15 +22,15 @@ const commentsSchema = z.array(
   }),
 );
 const userSchema = z.object({ login: z.string() });
-/** The most that GitHub gives at once. */
+/** GitHub's maximum page size. */
 const PAGE = 100;
 
 /**
- * Writes the comment, over the one that is there.
- * @param text begins with the marker
- * @param create whether to write one where none is
- * @returns its address; undefined when there is none, and none was to be made
- * @throws Error when GitHub refuses
+ * Updates the pull request comment that starts with `marker`, or creates it.
+ * @param text must begin with the marker
+ * @param create whether to create the comment if it does not exist
+ * @returns the comment's URL; undefined if none exists and `create` is false
+ * @throws Error when GitHub rejects a request
  */
 export async function writeComment(
   pull: PullRequest,
@@ -43,7 +43,7 @@ export async function writeComment(
   const made = commentSchema.parse(
     read(await send(pull, "POST", `/issues/${pull.number}/comments`, { body: text }), "writing a comment"),
   );
-  // Another job may have made one at the same moment. The older one stays, with what was written last.
+  // A concurrent job may also have created a comment. Keep the older comment, with the latest text.
   const older = await overwriteComment(
     pull,
     (await findMarkedComments(pull, marker)).filter(({ id }) => id < made.id),
@@ -53,7 +53,10 @@ export async function writeComment(
   return (older ?? made).html_url;
 }
 
-/** Comments that begin with the marker and may be overwritten, oldest first. People may quote the marker, so only comments of the token's owner count; apps quote nothing. */
+/**
+ * Returns the comments that start with the marker and may be overwritten, oldest first. Users may quote the marker, so
+ * only comments by apps or by the token's owner count.
+ */
 async function findMarkedComments(pull: PullRequest, marker: string): Promise<Comment[]> {
   const found: z.output<typeof commentsSchema> = [];
   for (let page = 1, more = true; more; page++) {
@@ -76,7 +79,7 @@ async function readTokenOwner(pull: PullRequest): Promise<string | undefined> {
   return response.status === 200 ? userSchema.parse(json(response, "GitHub: the token's user")).login : undefined;
 }
 
-/** Overwrites the first comment that the token may change: it may not change those of another app. */
+/** Overwrites the first comment that the token may edit, skipping those of other apps. */
 async function overwriteComment(
   pull: PullRequest,
   comments: readonly Comment[],
@@ -109,7 +112,7 @@ function read(response: HttpResponse, what: string): unknown {
   throw new UnexpectedResponse(response.status, `GitHub: ${what}${message}`);
 }
 
-/** @param path below the pull request's repository; "/user" is above it */
+/** Sends a request to GitHub's API. @param path relative to the pull request's repository, except for "/user" */
 function send(
   { api, repository, token }: PullRequest,
   method: "GET" | "POST" | "PATCH" | "DELETE",

@@ -35,7 +35,7 @@ const errorSchema = z.object({
   errors: z.array(z.union([z.string(), z.object({ title: z.string().nullish(), detail: z.string().nullish() })])),
 });
 
-/** A refusal, with the reasons that HCP Terraform gives. */
+/** An error response from HCP Terraform, with the reasons that it gave. */
 export class HcpError extends UnexpectedResponse {
   constructor(status: number, what: string, reasons: readonly string[]) {
     super(status, what);
@@ -52,15 +52,15 @@ export interface Workspace {
 
 export interface RunTrigger {
   readonly id: string;
-  /** Workspace whose apply makes a run. */
+  /** ID of the workspace whose apply triggers a run. */
   readonly sourceId: string;
 }
 
-/** JSON:API's own type of contents. */
+/** The JSON:API media type. */
 const CONTENT_TYPE = "application/vnd.api+json";
 
 export class HcpClient {
-  /** @param address "https://app.terraform.io" */
+  /** @param address base URL, such as "https://app.terraform.io" */
   constructor(
     private readonly address: string,
     private readonly organization: string,
@@ -123,7 +123,7 @@ export class HcpClient {
     );
   }
 
-  /** Ids of workspaces that may read its state. */
+  /** Returns the IDs of the workspaces that may read a workspace's state. */
   async stateReaders(id: string): Promise<string[]> {
     return (
       await this.all(
@@ -133,7 +133,7 @@ export class HcpClient {
     ).map((reader) => reader.id);
   }
 
-  /** Lets workspaces read its state besides those that may. */
+  /** Allows additional workspaces to read a workspace's state. */
   async addStateReaders(id: string, readers: readonly string[]): Promise<void> {
     await this.send("POST", `/workspaces/${id}/relationships/remote-state-consumers`, consumers(readers), [204]);
   }
@@ -164,12 +164,18 @@ export class HcpClient {
     await this.send("DELETE", `/run-triggers/${triggerId}`, undefined, [204]);
   }
 
-  /** Keys of environment variables that a workspace has, from variable sets too. Values of sensitive ones are never given. */
+  /**
+   * Returns the names of a workspace's environment variables, including those from variable sets. The API never returns
+   * sensitive values.
+   */
   async variables(id: string): Promise<string[]> {
     return [...(await this.keys(`/workspaces/${id}/vars`)), ...(await this.keysOfSets(`/workspaces/${id}/varsets`))];
   }
 
-  /** Keys of environment variables that every workspace of a project has from variable sets. @param projectId undefined: of every project */
+  /**
+   * Returns the names of the environment variables that variable sets give every workspace in a project. @param
+   * projectId undefined for global sets only
+   */
   async sharedVariables(projectId: string | undefined): Promise<string[]> {
     return [
       ...(await this.keysOfSets(`/organizations/${this.organization}/varsets`, true)),
@@ -177,7 +183,7 @@ export class HcpClient {
     ];
   }
 
-  /** A sensitive variable of the environment of its runs: nobody can read it again. */
+  /** Creates a sensitive (write-only) environment variable in a workspace. */
   async createVariable(id: string, key: string, value: string, description: string): Promise<void> {
     await this.send(
       "POST",
@@ -208,8 +214,9 @@ export class HcpClient {
   }
 
   /**
-   * Makes a state the workspace's current one. HCP Terraform refuses it where the current one is newer or another.
-   * A lock that is held already may be that of a call that was broken off: a state is taken only from who holds it.
+   * Uploads a state as the workspace's current version. HCP Terraform rejects it if the current state is newer or has a
+   * different lineage. Proceeds if the workspace is already locked: the lock may be from an interrupted call, and only
+   * its holder can upload a state.
    */
   async writeState(
     id: string,
@@ -253,7 +260,10 @@ export class HcpClient {
       .map(({ attributes }) => attributes.key);
   }
 
-  /** Status 404 means that the token may not see variable sets, or the installation has none. */
+  /**
+   * Returns the environment variable names in the variable sets at `path`. Treats 404 as empty: the token may not see
+   * variable sets, or the installation has none.
+   */
   private async keysOfSets(path: string, globalOnly = false): Promise<string[]> {
     const sets = (
       await this.all(path, (response) => (response === undefined ? [] : setsSchema.parse(response).data), [200, 404])
@@ -265,7 +275,7 @@ export class HcpClient {
     return z.object({ data: idSchema }).parse(await this.send("POST", path, { data }, [201])).data.id;
   }
 
-  /** Every page of a list. */
+  /** Fetches all pages of a list. */
   private async all<T>(
     path: string,
     read: (response: unknown) => readonly T[],
@@ -290,8 +300,9 @@ export class HcpClient {
   }
 
   /**
-   * @param secret a part of the body that no message may repeat. @default there is none
-   * @returns the body; undefined for 204 and for an accepted 404
+   * Sends a request to the HCP Terraform API.
+   * @param secret a value in the body to redact from error messages. @default none
+   * @returns the response body; undefined for 204 and for an accepted 404
    */
   private async send(
     method: "GET" | "POST" | "PATCH" | "DELETE",
@@ -319,7 +330,10 @@ export class HcpClient {
   }
 }
 
-/** "Name has already been taken": what a refusal says for people, the detail before the kind. */
+/**
+ * Extracts the messages from an error response, such as "Name has already been taken". Prefers each error's detail to
+ * its title.
+ */
 function parseErrors(text: string): string[] {
   const { data } = errorSchema.safeParse(parseJson(text));
   return (data?.errors ?? []).flatMap(

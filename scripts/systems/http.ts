@@ -1,4 +1,7 @@
-/** One HTTP request with limits, for the typed clients beside this file. Follows no redirect: a token must not reach another server. */
+/**
+ * HTTP requests with timeouts and a size limit, for the typed clients in this folder. Redirects are not followed, so
+ * that a token never reaches another server.
+ */
 import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,16 +10,16 @@ import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
 
-/** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
+/** A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
-/** Every request made here is a small one. */
+/** Default response timeout, sized for small requests. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
-/** Node tries the addresses of a name for 250 ms each by default, which a slow line exceeds. */
+/** Time allowed for each IP address of a hostname. Node's default of 250 ms is too short for a slow connection. */
 const ADDRESS_ATTEMPT = Duration.seconds(2);
-/** The largest response, every device of a tailnet, is well below. */
+/** Response size limit, far above the largest expected response (a tailnet's device list). */
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 
-/** Why there was no response. */
+/** Why a request got no HTTP response. */
 export type UnreachableReason =
   | "refused"
   | "timeout"
@@ -28,7 +31,7 @@ export type UnreachableReason =
   | "interrupted"
   | "other";
 
-/** There was no HTTP response at all. */
+/** A request got no HTTP response. */
 export class Unreachable extends Error {
   /** @param maybeReceived whether the request may have reached a server, which may still carry it out */
   constructor(
@@ -59,10 +62,10 @@ export interface TransportOptions {
   readonly ca?: string;
   /** Name that the server's certificate must carry. @default the URL's host */
   readonly serverName?: string;
-  /** PEM of the client certificate, and of its key. @default none */
+  /** The client certificate (`cert`) and its private key (`key`), in PEM. @default none */
   readonly cert?: string;
   readonly key?: string;
-  /** Accepts any certificate, because the operator has asked for that. @default false */
+  /** Disables certificate verification, at the operator's request. @default false */
   readonly skipVerify?: boolean;
   /** `user:password` for HTTP basic authentication. @default none */
   readonly auth?: string;
@@ -70,9 +73,9 @@ export interface TransportOptions {
   readonly socketPath?: string;
   /** Aborts the request. */
   readonly signal?: AbortSignal;
-  /** @default 5 s */
+  /** Time allowed to establish the connection. @default 5 s */
   readonly connectTimeout?: Duration;
-  /** @default 15 s */
+  /** Time allowed for the complete response. @default 15 s */
   readonly responseTimeout?: Duration;
 }
 
@@ -88,17 +91,19 @@ export interface HttpResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly text: string;
-  /** The server's clock, from its Date header, less this machine's halfway through the request. Headers count whole seconds. */
+  /**
+   * The server's clock (its Date header, in whole seconds) minus this machine's clock at the midpoint of the request.
+   */
   readonly clockOffset: ClockOffset | undefined;
 }
 
-/** How far another clock is ahead of this machine's, in milliseconds, and by how much that may be wrong. */
+/** How far a remote clock is ahead of this machine's, and the margin of error, both in milliseconds. */
 export interface ClockOffset {
   readonly milliseconds: number;
   readonly uncertainty: number;
 }
 
-/** @throws Unreachable when there is no HTTP response */
+/** Sends one HTTP request. @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   const { protocol, host } = new URL(url);
   const secure = protocol === "https:";
@@ -116,7 +121,8 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
   return new Promise((resolve, reject) => {
     refuseExampleHost(host);
     const proxy = findProxy(new URL(url));
-    // Until its tunnel is open a request has no socket, and destroying it does not close the one to the proxy.
+    // Abort the proxy connection separately: until the tunnel is open the request has no socket, so destroying it would
+    // leave that connection open.
     const tunnel = new AbortController();
     const agent = proxy
       ? new HttpsProxyAgent(proxy, { ...limits, signal: tunnel.signal })
@@ -159,7 +165,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
       send.destroy();
     };
 
-    // The agent would pass the proxy's refusal off as the server's response.
+    // Detect a failed CONNECT, which the proxy agent would otherwise present as the server's response.
     send.once("proxyConnect", ({ statusCode }: { readonly statusCode: number }) => {
       if (statusCode !== 200) failed(new Unreachable("refused", `${route}: the proxy answered ${statusCode}`));
     });
@@ -205,7 +211,10 @@ interface FailoverOptions extends RequestOptions {
   readonly skip?: (response: HttpResponse) => boolean;
 }
 
-/** Tries each server in turn. @throws Unreachable for the first address, which operators know, when none responds */
+/**
+ * Sends a request to each server in turn until one responds. @throws Unreachable for the first address, which operators
+ * recognize, if none responds
+ */
 export async function requestAny(
   system: string,
   addresses: readonly string[],
@@ -228,10 +237,13 @@ export async function requestAny(
   throw firstError ?? new Unreachable("other", `no address of ${system} is known`);
 }
 
-/** A healthy server on a tailnet has answered a small read by then. */
+/** Delay before also trying the next server. A healthy server on a tailnet answers a small read within this time. */
 const HEDGE_AFTER = Duration.ms(300);
 
-/** Like {@link requestAny}, for a small read: it asks the next server without waiting for a silent one to time out. */
+/**
+ * Like {@link requestAny}, but for small reads: tries the next server after a short delay instead of waiting for a
+ * timeout.
+ */
 export async function requestHedged(
   system: string,
   addresses: readonly string[],
@@ -250,25 +262,28 @@ export async function requestHedged(
     .finally(() => answered.abort());
 }
 
-/** A POST that may have reached a server is never sent again: it may have taken effect. */
+/**
+ * Whether a failed request may be sent again. A POST that may have reached a server is never retried, because it may
+ * have taken effect.
+ */
 export function isRetryable(error: unknown, method: RequestOptions["method"]): boolean {
   return error instanceof Unreachable && error.reason !== "interrupted" && !(method === "POST" && error.maybeReceived);
 }
 
-/** @throws UnexpectedResponse unless the status is 200 */
+/** Returns the response if its status is 200. @throws UnexpectedResponse otherwise */
 export function requireOk(response: HttpResponse, what: string): HttpResponse {
   if (response.status !== 200) throw new UnexpectedResponse(response.status, what);
   return response;
 }
 
-/** @throws UnexpectedResponse unless the status is 200 and the body is JSON */
+/** Returns the parsed body of a response. @throws UnexpectedResponse unless the status is 200 and the body is JSON */
 export function requireJson(response: HttpResponse, what: string): unknown {
   return json(requireOk(response, what), what);
 }
 
 /**
  * Parses the response body as JSON.
- * @throws UnexpectedResponse when it is none
+ * @throws UnexpectedResponse when the body is not JSON
  */
 export function json(response: HttpResponse, what: string): unknown {
   try {
@@ -278,7 +293,10 @@ export function json(response: HttpResponse, what: string): unknown {
   }
 }
 
-/** Whole seconds name the start of a second: the middle of it is the best guess. */
+/**
+ * Estimates a server's clock offset from its timestamp. The timestamp is truncated to whole seconds, so 500 ms is
+ * added.
+ */
 export function estimateClockOffset(
   date: string | number | undefined,
   sentAt: number,

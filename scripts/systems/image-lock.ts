@@ -1,17 +1,17 @@
-/** images.lock.json: read, and written with what a registry has, so a deploy is a change of digests that people review. */
+/** Updates images.lock.json with a registry's digests, so that each deploy is a reviewable change of digests. */
 import type { ImageLock, ImageRole, LockedImage } from "../../contracts/images";
 import { readImageLock } from "../../environments/files";
 import type { Environment } from "../../environments/schema";
 import { replaceFile } from "./replace-file";
 
-/** The committed file, where an environment has none of its own. */
+/** The committed lock file, used unless the environment sets `images.lockFile`. */
 const COMMITTED = "images.lock.json";
 
 export function lockFileOf({ images }: Pick<Environment, "images">): string {
   return images.lockFile ?? COMMITTED;
 }
 
-/** Replaces the entries of some images. @returns roles whose digest is another than before */
+/** Replaces the given entries in the lock file. @returns the roles whose digest changed */
 export function updateLock(file: string, entries: ReadonlyMap<ImageRole, LockedImage>): ImageRole[] {
   const before = readImageLock(file);
   const after: ImageLock = { ...before, ...Object.fromEntries(entries) };

@@ -4,12 +4,13 @@ import { withoutCredentials } from "./credentials";
 import type { Variables } from "../command/io";
 import { approveSshChecks, type SshTarget } from "./ssh";
 
-/** Name of the legacy host among machines. */
+/** The machine name of the legacy host. */
 export const LEGACY = "legacy";
 
 /**
- * @param name of an app node, or LEGACY
- * @param identityFile of the key that opens it. @default what the operator's ssh finds
+ * Returns a machine's SSH target.
+ * @param name an app node's name, or LEGACY
+ * @param identityFile the SSH private key file. @default the operator's SSH configuration
  * @throws Error when there is no such machine, or its host key is unknown
  */
 export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
@@ -24,7 +25,10 @@ export function findMachine({ name: of, nodes, legacy }: Environment, name: stri
   return { name, user, host, port, hostKey, ...(identityFile === undefined ? {} : { identityFile }) };
 }
 
-/** Call before an apply of foundation, which logs in to the nodes. A witness that is yet to be created is left out. */
+/**
+ * Has the operator approve pending Tailscale SSH checks. Call it before applying foundation, which logs in to the
+ * nodes. Skips a witness that does not exist yet.
+ */
 export function approveNodeLogins(
   { nodes, witness, backend }: Environment,
   variables: Variables,

@@ -43,7 +43,7 @@ export type NomadAgent = z.infer<typeof nomadSelfSchema>["config"] & {
 };
 
 export interface NodeFacts {
-  /** As release archives name it. */
+  /** CPU architecture, as named in release archives. */
   readonly architecture: "amd64" | "arm64";
   /** Total memory; undefined when it could not be read. */
   readonly memoryMib: number | undefined;
@@ -91,18 +91,24 @@ function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: reado
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
 }
 
-/** The script itself arrives on standard input, which its commands must not read. */
+/**
+ * Builds a script that runs `lines` with input from /dev/null, so that they cannot consume the script, which arrives on
+ * standard input.
+ */
 const script = (...lines: readonly string[]): string =>
   `${AGENT}\nmain() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
 
-/** @param address the node's own, in the tailnet */
+/**
+ * Returns a script that reports a node's system, memory, agents and registry credentials. @param address the node's
+ * tailnet address
+ */
 export function nodeScript(address: string, registryHost: string, variables: Variables): string {
   return script(
     'echo "system $(uname -s) $(uname -m)"',
     `awk '$1 == "MemTotal:" { print "memory", int($2 / 1024) }' /proc/meminfo 2>/dev/null`,
     "command -v curl >/dev/null || echo no-curl",
     `for mark in owner nomad consul; do [ ! -e ${ROLLOUT_STATE}/$mark ] || echo managed; done`,
-    // An agent in a container with its own network is not the node's.
+    // Ignore agents in other network namespaces: they belong to containers, not to the node.
     `ps -e -ww -o netns= -o args= 2>/dev/null | awk -v own="$(ps -o netns= -p $$ 2>/dev/null)" '$1 + 0 == own + 0 && $3 == "agent" { sub(/.*\\//, "", $2); print $2 "-process" }'`,
     `for file in ${REGISTRY_CREDENTIALS_FILE} /root/.docker/config.json; do`,
     `  if grep -qsF -- ${quoted(registryHost)} "$file"; then echo "registry $file"; break; fi`,
@@ -112,7 +118,7 @@ export function nodeScript(address: string, registryHost: string, variables: Var
   );
 }
 
-/** Queries Consul servers on other machines from a node. */
+/** Returns a script that queries Consul servers on other machines from a node. */
 export function consulServersScript(servers: readonly string[], variables: Variables): string {
   return script(agentCall("consul", variables, servers));
 }
@@ -125,7 +131,10 @@ function fieldsOf(node: string, lines: readonly string[]): Fields {
   return fields;
 }
 
-/** @throws UserError when the node cannot be used, or an agent on it cannot be read */
+/**
+ * Parses the output of `nodeScript`. @throws UserError when the node cannot be used, or an agent on it cannot be
+ * queried
+ */
 export function parseNodeFacts(node: string, lines: readonly string[]): NodeFacts {
   const fields = fieldsOf(node, lines);
   const [system, machine = ""] = fields.get("system") ?? [];
@@ -157,7 +166,10 @@ function readConsul(node: string, fields: Fields): ConsulAgent | undefined {
   return agent && { ...agent.self, peers: agent.cluster.map((peer) => peer.replace(/:\d+$/, "")) };
 }
 
-/** An agent that cannot be read is an error: treating it as absent would make foundation install a second one. */
+/**
+ * Parses an agent's responses; undefined if the node has no such agent. Throws if it runs but cannot be queried,
+ * because treating it as absent would make foundation install a second one.
+ */
 function readAgent<Self, Cluster>(
   node: string,
   fields: Fields,

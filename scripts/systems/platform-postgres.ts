@@ -8,7 +8,10 @@ import { withoutCredentials } from "./credentials";
 import type { SqlDatabase } from "./legacy/psql";
 import { runScript } from "./ssh";
 
-/** Shell that sets $container to the Postgres server on a node's volume, which other tasks mount too. Needs `fail`. */
+/**
+ * Returns shell code that sets $container to the Postgres server among the containers that mount a volume. Requires a
+ * `fail` shell function.
+ */
 export function findPostgresContainer(volume: string): string {
   return `container=$(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}' | head -n 1)
 for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do

@@ -14,7 +14,10 @@ export function isPrivateUrl(url: URL): boolean {
   return DIRECT.some((entry) => matchesEntry(url, entry));
 }
 
-/** @throws ProblemError when HTTPS_PROXY applies and is not an HTTP proxy's address */
+/**
+ * Returns the proxy to use for a URL, if any. @throws ProblemError when HTTPS_PROXY applies and is not an HTTP proxy's
+ * address
+ */
 export function findProxy(url: URL, variables: Variables = process.env): URL | undefined {
   const proxy = readVariable(variables, "HTTPS_PROXY");
   if (!proxy || url.protocol !== "https:" || isPrivateUrl(url)) return undefined;
@@ -38,7 +41,10 @@ export function proxyExceptions(variables: Variables = process.env): Variables {
   return { NO_PROXY: [...(own ? [own] : []), ...DIRECT].join(",") };
 }
 
-/** An entry is `*`, a CIDR range, or an address or a domain with an optional port. A leading dot means subdomains only. */
+/**
+ * Whether a URL matches a NO_PROXY entry: `*`, a CIDR range, or an address or domain with an optional port. A leading
+ * dot matches subdomains only.
+ */
 function matchesEntry(url: URL, entry: string): boolean {
   const host = url.hostname.replace(/^\[|\]$/g, "");
   if (entry === "*" || entry === host) return true;

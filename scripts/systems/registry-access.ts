@@ -6,7 +6,10 @@ import { readDockerLogin } from "./docker-config";
 import type { TransportOptions } from "./http";
 import { RegistryClient, registryName } from "./registry";
 
-/** The REGISTRY_ variables apply to the environment's own registry alone, and override `docker login` there. */
+/**
+ * Creates a registry client. The REGISTRY_ variables apply only to the environment's registry, where they override
+ * `docker login`.
+ */
 export function openRegistry(
   env: Pick<Environment, "images">,
   credentials: Pick<Credentials, "registry" | "registryCa">,

@@ -1,4 +1,4 @@
-/** An image registry (OCI distribution API): does it answer, may these credentials pull, and what does it have? */
+/** Client for an image registry (OCI distribution API): checks availability and pull access, and reads manifests. */
 import { createHash } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { z } from "zod";
@@ -23,18 +23,21 @@ export interface RegistryCredentials {
 /** Docker's marker for a password that is an OAuth refresh token. */
 export const IDENTITY_TOKEN_USER = "<token>";
 
-/** Looks credentials up once a registry asks for them: a credential helper may prompt. */
+/** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
 export type StoredLogin = () => Promise<RegistryCredentials | undefined>;
 
 export interface RegistryState {
   readonly scheme: "https" | "http";
-  /** Clients without credentials are admitted. */
+  /** Whether the registry allows anonymous access. */
   readonly open: boolean;
 }
 
 export type PullVerdict = "granted" | "refused" | "no-such-repository";
 
-/** Manifests for one or several platforms, by Docker's names and OCI's. If one is missing, a registry may convert the manifest, which changes its digest. */
+/**
+ * Accept header with the Docker and OCI manifest types, both single- and multi-platform. If one is missing, a registry
+ * may convert the manifest, which changes its digest.
+ */
 const MANIFESTS = [
   "application/vnd.oci.image.index.v1+json",
   "application/vnd.docker.distribution.manifest.list.v2+json",
@@ -42,11 +45,11 @@ const MANIFESTS = [
   "application/vnd.docker.distribution.manifest.v2+json",
 ].join(", ");
 
-/** Docker Hub answers by another name than its images have (distribution/reference, normalize.go). */
+/** Docker Hub's name in image references, which differs from its API host (distribution/reference, normalize.go). */
 export const DOCKER_HUB = "docker.io";
 const HUB_NAMES = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
 
-/** The one name of a registry that has several. */
+/** Returns a registry's canonical name, mapping Docker Hub's aliases to "docker.io". */
 export function registryName(host: string): string {
   return HUB_NAMES.includes(host) ? DOCKER_HUB : host;
 }
@@ -59,7 +62,10 @@ const manifestSchema = z.union([
   z.object({ config: z.object({ digest: z.string() }) }),
 ]);
 
-/** A mirror, a CDN or an object store is one or two redirects away, and each may ask for a token. */
+/**
+ * Request limit for one fetch. A mirror, a CDN or an object store is one or two redirects away, and each may require a
+ * token.
+ */
 const MAX_REQUESTS = 10;
 const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 
@@ -70,7 +76,7 @@ export function isRegistryUp(host: string, transport: TransportOptions): Promise
   return isServed(`http://${host}/v2/`, transport);
 }
 
-/** Whether an open, plain-HTTP registry has a single-platform image. @param repository with its host */
+/** Whether an open, plain-HTTP registry has a single-platform image. @param repository including the registry host */
 export function hasManifest(repository: string, digest: string, transport: TransportOptions): Promise<boolean> {
   const [host, ...path] = repository.split("/");
   const accept = "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";
@@ -87,7 +93,7 @@ export class RegistryClient {
 
   private readonly host: string;
 
-  /** @param host with its port, as image references have it */
+  /** @param host the registry's host and port, as written in image references */
   constructor(
     host: string,
     private readonly transport: TransportOptions = {},
@@ -96,16 +102,19 @@ export class RegistryClient {
     this.host = registryName(host) === DOCKER_HUB ? "registry-1.docker.io" : host;
   }
 
-  /** Speaks TLS first, and plain HTTP only with a server that does not support TLS. */
+  /**
+   * Probes the registry once for its scheme and anonymous access. Falls back to plain HTTP only if the server does not
+   * support TLS.
+   */
   state(): Promise<RegistryState> {
     this.probed ??= this.probe();
     return this.probed;
   }
 
-  /** Whether a repository, named without the host, may be pulled from. */
+  /** Checks whether the credentials may pull from a repository. @param repository without the host */
   async pull(repository: string): Promise<PullVerdict> {
     const { scheme } = await this.state();
-    // Listing tags is within the right to pull, and needs no image to exist.
+    // Listing tags requires only pull access, and works even if no image exists.
     const response = await this.follow(`${scheme}://${this.host}/v2/${repository}/tags/list?n=1`, repository);
     if (response.status === 401 || response.status === 403) return "refused";
     if (response.status === 404) return "no-such-repository";
@@ -114,9 +123,9 @@ export class RegistryClient {
   }
 
   /**
-   * Digest of what a tag or a digest names; undefined when the registry has none of that name.
+   * Resolves a tag or digest to its manifest digest; undefined if the registry does not have it.
    * @param repository without the host
-   * @throws UnexpectedResponse with status 401 or 403 when it may not be read
+   * @throws UnexpectedResponse with status 401 or 403 when access is denied
    */
   async digest(repository: string, reference: string): Promise<string | undefined> {
     const response = await this.get(repository, `manifests/${reference}`);
@@ -138,14 +147,14 @@ export class RegistryClient {
           .flatMap(({ digest, platform }) =>
             platform && platform.os !== "unknown" ? [[formatPlatform(platform), digest] as const] : [],
           )
-          // Of several variants, the first one wins.
+          // Reverse the entries, so that the first variant of a platform wins in the map.
           .reverse(),
       );
     const config = await this.get(repository, `blobs/${manifest.config.digest}`);
     return config && new Map([[formatPlatform(platformSchema.parse(json(config, this.host))), digestOf(response)]]);
   }
 
-  /** A manifest or a blob; undefined when there is none. */
+  /** Fetches a manifest or a blob; undefined if it does not exist. */
   private async get(repository: string, path: string): Promise<HttpResponse | undefined> {
     const { scheme } = await this.state();
     const url = `${scheme}://${this.host}/v2/${repository}/${path}`;
@@ -155,8 +164,9 @@ export class RegistryClient {
   }
 
   /**
-   * Follows redirects and answers challenges. An authorization stays with the origin that asked for it.
-   * @param repository what to authorize for; without it a challenge is the result
+   * Sends a GET request, following redirects and answering authentication challenges. An Authorization header is sent
+   * only to the origin that requested it.
+   * @param repository the repository to authorize for; if omitted, a 401 challenge is returned to the caller
    */
   private async follow(
     address: string,
@@ -187,14 +197,17 @@ export class RegistryClient {
     }
   }
 
-  /** A private CA replaces the system's, which a CDN or a token service on another host may need. */
+  /**
+   * Returns the transport options for a URL. For other hosts, such as a CDN or token service, adds the system CAs,
+   * which a private CA would otherwise replace.
+   */
   private transportFor({ hostname }: URL): TransportOptions {
     const { ca } = this.transport;
     const isOwn = hostname === new URL(`https://${this.host}`).hostname;
     return isOwn || !ca ? this.transport : { ...this.transport, ca: [ca, ...rootCertificates].join("\n") };
   }
 
-  /** Like Docker, sends no stored login in plain text across a public network. */
+  /** Returns the credentials for a URL. Like Docker, never sends a stored login unencrypted over a public network. */
   private async loginFor(url: URL): Promise<RegistryCredentials | undefined> {
     if (typeof this.credentials !== "function") return this.credentials;
     return url.protocol === "https:" || isPrivateUrl(url) ? (this.stored ??= this.credentials()) : undefined;
@@ -231,10 +244,10 @@ export class RegistryClient {
     }
 
     const realm = new URL(bearer.realm);
-    // The server names the realm: a password must not take a weaker way than to the registry itself.
+    // The server chooses the realm URL, so refuse a downgrade that would send the password without TLS.
     if (url.protocol === "https:" && realm.protocol !== "https:")
       throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} is not reached by TLS)`);
-    // A mirror may keep the repository under another name, which its challenge then has.
+    // A mirror may store the repository under another name, so use the scope from its challenge.
     const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
     const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };
     let options: RequestOptions = { headers: basic ? { authorization: basic } : {} };
@@ -250,7 +263,7 @@ export class RegistryClient {
   }
 }
 
-/** Computed from the bytes, not taken from a header. */
+/** Computes a manifest's digest from the response body, rather than trusting a header. */
 function digestOf({ text }: HttpResponse): string {
   return `sha256:${createHash("sha256").update(text).digest("hex")}`;
 }
@@ -264,7 +277,10 @@ interface Challenge {
   readonly parameters: Record<string, string>;
 }
 
-/** `Bearer realm="…",service="…", Basic realm="…"`, RFC 9110: Gitea and Forgejo offer both. */
+/**
+ * Parses a WWW-Authenticate header (RFC 9110), such as `Bearer realm="…",service="…", Basic realm="…"`. Gitea and
+ * Forgejo offer both schemes.
+ */
 function parseChallenges(header: string): readonly Challenge[] {
   const found: Challenge[] = [];
   for (const [, key, quoted, bare, scheme] of header.matchAll(/([\w-]+)\s*=\s*(?:"([^"]*)"|([^\s",]+))|([\w-]+)/g)) {

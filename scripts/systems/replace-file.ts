@@ -10,7 +10,7 @@ export interface ReplaceOptions {
 export function replaceFile(path: string, content: Uint8Array | string, { secret }: ReplaceOptions = {}): void {
   const temporary = `${path}.${process.pid}.tmp`;
   mkdirSync(dirname(path), { recursive: true, mode: secret ? 0o700 : 0o777 });
-  // A killed process with the same id may have left one, with another mode.
+  // A killed process with the same PID may have left a temporary file with a different mode.
   rmSync(temporary, { force: true });
   try {
     writeFileSync(temporary, content, { mode: secret ? 0o600 : 0o666, flag: "wx", flush: true });

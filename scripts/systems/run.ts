@@ -5,19 +5,19 @@ import { dirname } from "node:path";
 
 export interface RunOptions {
   readonly cwd?: string;
-  /** Variables beyond those of this process; undefined removes one. */
+  /** Environment variables to add to the inherited ones; undefined unsets a variable. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Log file for all output; truncated first. @default none */
   readonly log?: string;
-  /** Gets each line as it comes. */
+  /** Receives each output line as it arrives. */
   readonly onLine?: (line: string) => void;
-  /** Exit statuses that are no failure. @default [0] */
+  /** Exit statuses that count as success. @default [0] */
   readonly accept?: readonly number[];
   /** Written to standard input. @default none */
   readonly input?: string;
-  /** An interrupt at the terminal does not reach the program: the caller waits until it is done. @default false */
+  /** Runs the program in a separate process group, so that Ctrl-C does not reach it. @default false */
   readonly ownGroup?: boolean;
-  /** On abort the program gets a SIGINT, and the caller waits for its end. @default it gets none */
+  /** Sends the program SIGINT when aborted; its exit is still awaited. @default none */
   readonly signal?: AbortSignal;
 }
 
@@ -50,8 +50,9 @@ function lastLines(text: string, count: number): string {
 }
 
 /**
+ * Runs a program, and returns its exit status and standard output.
  * @throws RunFailed when the status is not one of `accept`
- * @throws Error when the program is not there
+ * @throws Error when the program is not installed
  */
 export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { accept = [0], log } = options;
@@ -79,7 +80,7 @@ export async function run(program: string, args: readonly string[], options: Run
       if (options.onLine) for (const line of text.split("\n")) if (line.trim()) options.onLine(line.trim());
     });
   }
-  // A program may exit without reading; its status says what happened.
+  // Ignore write errors: the program may exit without reading its input, and its exit status reports any failure.
   if (options.input !== undefined) child.stdin!.on("error", () => undefined).end(options.input);
   const status = await new Promise<number | string>((done, failed) => {
     child.once("error", (error: Error & { code?: string }) =>

@@ -5,10 +5,10 @@ import type { Environment } from "../../environments/schema";
 
 export type SecretFields = Readonly<Record<string, string>>;
 
-/** The content of one path. */
+/** The secret stored at one path. */
 export interface StoredSecret {
   readonly fields: SecretFields;
-  /** For check-and-set. */
+  /** The secret's version, for check-and-set writes. */
   readonly version: number;
   /** The latest version is deleted, so it has no fields. Only in Vault. */
   readonly deleted?: boolean;
@@ -16,9 +16,12 @@ export interface StoredSecret {
   readonly undelete?: string;
 }
 
-/** Paths are those of the catalog, such as "app/trading". Both methods throw `RejectedToken` for an expired or unknown token. */
+/**
+ * Reads and writes secrets by catalog path, such as "app/trading". Both methods throw `RejectedToken` for an expired or
+ * unknown token.
+ */
 export interface SecretStore {
-  /** @returns undefined when nothing is at the path @throws SecretDenied */
+  /** Reads a secret. @returns undefined when the path does not exist @throws SecretDenied */
   read(path: string): Promise<StoredSecret | undefined>;
   /**
    * Writes fields, and keeps the path's other fields. A replaced value stays in the store's history.
@@ -41,7 +44,7 @@ export class SecretDenied extends ProblemError {
   }
 }
 
-/** Check-and-set failed. */
+/** A check-and-set write failed, because another client changed the secret. */
 export class SecretConflict extends ProblemError {
   constructor(env: StoreSettings, path: string) {
     const location = secretLocation(env, path);
@@ -66,12 +69,12 @@ export function secretTokenVariable({ vault }: StoreSettings): string {
   return vault ? "VAULT_TOKEN" : "NOMAD_TOKEN";
 }
 
-/** A catalog path as the store's own CLI and UI name it. */
+/** Converts a catalog path to the path shown in the store's CLI and UI. */
 export function secretLocation({ vault }: StoreSettings, path: string): string {
   return vault ? `${vault.kvMount}/${path}` : secretVariable(path);
 }
 
-/** The command of the store's own CLI that prints a value. */
+/** Returns the `vault` or `nomad` command that prints a secret's field. */
 export function readSecretCommand({ vault, nomad }: Environment, path: string, field: string): string {
   return vault
     ? `vault kv get -mount=${vault.kvMount} -field=${field} ${path}`

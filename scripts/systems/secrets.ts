@@ -1,4 +1,4 @@
-/** Secrets of the catalog, one at a time. */
+/** Reads individual secrets of the catalog by field name. */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
 import { ifCredentialed, type Connection } from "./connection";
@@ -6,8 +6,9 @@ import { Unreachable } from "./http";
 import { readSecretCommand, SecretDenied, secretLocation, secretStoreName, secretTokenVariable } from "./secret-store";
 
 /**
- * Reads a secret from the variable of the same name, which works while the secret store is down, or else from the store.
- * @throws Error that says where it belongs
+ * Reads a secret from the environment variable of the same name, which works while the secret store is down, or else
+ * from the store.
+ * @throws Error that says where to set the secret
  */
 export async function readSecretValue(connection: Connection, field: string): Promise<string> {
   const { env, variables } = connection;
@@ -17,7 +18,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const [name, location, token] = [secretStoreName(env), secretLocation(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
   const store = ifCredentialed(() => connection.secrets(`read ${location}`));
-  // With a token, something else is missing, such as the CA: let the connection say what.
+  // A token is set, so another credential is missing, such as the CA. Call again to throw the specific error.
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
   if (!store)
     throw new MissingCredential(
@@ -42,7 +43,10 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   throw new Error(`${field} (${purpose}) is not in ${name} at ${location}; write it there, ${otherwise}`);
 }
 
-/** The stored value; undefined when there is none, or no token for the store. @throws SecretDenied */
+/**
+ * Reads a secret from the store only; undefined if it is missing, or there is no token for the store. @throws
+ * SecretDenied
+ */
 export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
   const { path } = findSecret(field);
   const store = ifCredentialed(() => connection.secrets(`read ${secretLocation(connection.env, path)}`));

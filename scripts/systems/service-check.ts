@@ -7,19 +7,19 @@ export interface Service {
   /** Name, for messages. */
   readonly name: string;
   readonly address: string;
-  /** A public service: no field of the environment file has its address. @default false */
+  /** Whether it is a public internet service, whose address is not in the environment file. @default false */
   readonly public?: boolean;
   /** Environment variable that names the CA's PEM file, where there is one. */
   readonly caVariable?: string;
-  /** That variable is set. */
+  /** Whether `caVariable` is set. */
   readonly caGiven?: boolean;
   /** Command that checks the service manually. */
   readonly checkCommand: string;
 }
 
 /**
- * Runs a check of a service.
- * @param after the check that says whether the service answers at all; left out for that one itself
+ * Runs a check of a service, and converts client errors to an outcome.
+ * @param after name of the prerequisite check that the service is reachable; omit it for that check itself
  */
 export async function checkService(service: Service, check: () => Promise<Outcome>, after?: string): Promise<Outcome> {
   try {

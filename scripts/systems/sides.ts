@@ -1,10 +1,12 @@
-/** Services of either side, as they are reached from here. */
+/** The two sides of the cutover, legacy and Nomad, and the URLs of their services. */
 
 import type { Connection } from "./connection";
 import { LEGACY } from "./machines";
 import { WORKER_OWNERS } from "../../contracts/services";
 
-/** Returns both gateways for the Nomad side, or the legacy host. @throws Error when none is reachable */
+/**
+ * Returns a service's URLs: both gateways for the Nomad side, or the legacy host. @throws Error when none is reachable
+ */
 export function resolveSideUrls(
   { env, urls }: Connection,
   side: Side,
@@ -18,6 +20,6 @@ export function resolveSideUrls(
   );
 }
 
-/** Who can run the worker. */
+/** A deployment that can run the worker: the legacy host or Nomad. */
 export type Side = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
 export const SIDES = WORKER_OWNERS.filter((owner): owner is Side => owner !== "nobody");

@@ -1,7 +1,7 @@
 /** Tailscale SSH in check mode holds a login until the operator has opened a URL, which it sends as a banner. */
 import { showNotice } from "../command/notices";
 
-/** Whether the operator is there to open the URL, and where it is shown. */
+/** How to show the approval URL, and whether an operator is present to open it. */
 export interface CheckPrompt {
   readonly interactive: boolean;
   readonly show: (text: string) => void;
@@ -9,12 +9,12 @@ export interface CheckPrompt {
 
 const CHECK_URL = /To authenticate, visit: (https?:\/\/[\x21-\x7e]+)\s/;
 
-/** Follows the standard error of one ssh process. */
+/** Watches an ssh process's standard error for a Tailscale SSH approval URL. */
 export class SshCheck {
   private text: string = "";
   private url: string | undefined;
 
-  /** @param abandon ends the process, when no operator can open the URL */
+  /** @param abandon terminates the ssh process; called when no operator is present to open the URL */
   constructor(
     private readonly machine: string,
     private readonly abandon: () => void,
@@ -34,7 +34,7 @@ export class SshCheck {
     else this.abandon();
   }
 
-  /** Why the login did not happen; undefined when no check was requested. */
+  /** The error message for an unapproved login; undefined if no approval was requested. */
   get failure(): string | undefined {
     return (
       this.url &&

@@ -1,4 +1,4 @@
-/** Streams what a script on one node writes into a program on another, through this machine and with flat memory. */
+/** Streams a script's output on one node into a command on another, through this machine and in constant memory. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -16,23 +16,29 @@ const STDERR_GRACE_MS = 5_000;
 
 export interface StreamEnds {
   readonly from: SshTarget;
-  /** Comes by standard input, so it may hold secrets; what it writes to standard output is streamed. */
+  /**
+   * The sending script, whose standard output is streamed. It is passed on standard input, so it may contain secrets.
+   */
   readonly script: string;
   readonly to: SshTarget;
-  /** For `sh`; reads the stream from standard input. It is seen in the node's list of processes: no secret may be in it. */
+  /**
+   * The receiving `sh` command, which reads the stream from standard input. It shows in the process list, so it must
+   * not contain secrets.
+   */
   readonly command: string;
 }
 
 export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal" | "checkPrompt"> {
-  /** Bytes that went through since the last call. */
+  /** Receives the number of bytes transferred since the previous call. */
   readonly onBytes?: (count: number) => void;
-  /** Program that stands for ssh. @default the system's ssh */
+  /** The ssh executable. @default the system's ssh */
   readonly program?: string;
 }
 
 /**
- * @returns how many bytes went through
- * @throws SshFailure of the end that failed first: the receiving one when it closed the stream on the sender, else the sending one
+ * Pipes the output of `script` on one node into `command` on another.
+ * @returns the number of bytes transferred
+ * @throws SshFailure of the side that failed first: the receiver if it closed the stream early, otherwise the sender
  */
 export async function streamBetween(
   { from, script, to, command }: StreamEnds,
@@ -66,7 +72,8 @@ export async function streamBetween(
     const piped = pipeline(sender.stdout, count, receiver.stdin, { signal }).then(
       () => undefined,
       (error: Error) => {
-        // The end that is left would wait for the other one for ever. Only a receiver breaks the stream off: it has failed, and says why.
+        // Stop the sender, which would otherwise block forever. Unless aborted, a broken pipe means that the receiver
+        // failed, so give it time to print its error.
         sender.kill("SIGTERM");
         if (signal?.aborted) receiver.kill("SIGTERM");
         else lastWords = setTimeout(() => receiver.kill("SIGTERM"), STDERR_GRACE_MS);
@@ -93,7 +100,10 @@ export async function streamBetween(
   }
 }
 
-/** Undefined on success; "interrupted" when this process killed the program. */
+/**
+ * Waits for an ssh process to exit. Returns undefined on success, or its failure, whose reason is "interrupted" if this
+ * process killed it.
+ */
 async function waitForExit(
   target: SshTarget,
   child: ChildProcess,

@@ -1,4 +1,7 @@
-/** Runs a shell script on a node by the system's ssh, with the operator's own keys, agent and jump hosts. The host key is the environment's. */
+/**
+ * Runs shell scripts on nodes with the system's ssh, using the operator's keys, agent and jump hosts. Host keys are
+ * pinned by the environment.
+ */
 import { quoted } from "../../contracts/shell";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -10,11 +13,14 @@ import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshCheck, type CheckPrompt } from "./ssh-check";
 
-/** A tailnet answers in milliseconds, and a relayed connection within two seconds. */
+/** A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
-/** Characters that are kept of ssh's errors. */
+/** Number of trailing characters of ssh's standard error to keep. */
 const MAX_ERROR_LENGTH = 2_000;
-/** Ends what startup files printed: sshd runs every command by the user's shell, and zsh always reads .zshenv. */
+/**
+ * Marker that separates the script's output from that of shell startup files. sshd runs every command through the
+ * user's shell, and zsh always reads .zshenv.
+ */
 const OUTPUT_BEGINS = "GVFX_OUTPUT_BEGINS";
 
 export interface SshTarget {
@@ -25,11 +31,14 @@ export interface SshTarget {
   readonly port: Port;
   /** Public host key. A machine with another key is refused. */
   readonly hostKey: string;
-  /** File of the private key to log in with, the only one that is tried. @default what the operator's ssh finds: agent, configuration */
+  /** The private key file; no other key is tried. @default the operator's SSH agent and configuration */
   readonly identityFile?: string;
 }
 
-/** Why nothing ran: another host key, no login, a Tailscale SSH check that was not approved, nobody there, no ssh program here, interrupted, or something else. */
+/**
+ * Why an SSH command failed: host key mismatch, login denied, Tailscale SSH check not approved, host unreachable, ssh
+ * not installed, interrupted, or another cause.
+ */
 export type SshFailureReason = "host-key" | "denied" | "approval" | "unreachable" | "no-ssh" | "interrupted" | "other";
 
 export class SshFailure extends Error {
@@ -43,32 +52,39 @@ export class SshFailure extends Error {
 }
 
 export interface ScriptRun {
-  /** Environment of the ssh program: where its agent is, its home, its path. @default that of this process */
+  /**
+   * Environment of the ssh process, which locates its agent, home directory and PATH. @default this process's
+   * environment
+   */
   readonly variables?: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal;
-  /** Sees each line of output as it comes, and may answer by a line to the script's standard input. */
+  /** Receives each output line as it arrives. `reply` writes a line to the script's standard input. */
   readonly onLine?: (line: string, reply: (line: string) => void) => void;
   /** Gets what the login shell's startup files printed, if anything. It is never part of the script's output. */
   readonly onStartupOutput?: (text: string) => void;
-  /** @default this process's terminal */
+  /** How to show a Tailscale SSH approval URL. @default this process's terminal */
   readonly checkPrompt?: CheckPrompt;
 }
 
-/** Any login shell can read this. It becomes root where sudo asks no password: other users may not read much of a node. */
+/**
+ * Remote command that runs a script from standard input; valid in any login shell. Runs as root if passwordless sudo is
+ * available, because other users cannot read much on a node.
+ */
 const REMOTE_SHELL = `sh -c 'if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -s; else exec sh -s; fi'`;
 
 /**
- * Arguments of ssh. `HostKeyAlias` makes the pinned key independent of address and port.
- * @param command what the login shell runs: it is seen in the node's list of processes, so no secret may be in it
+ * Returns the arguments for ssh. `HostKeyAlias` makes the pinned key independent of address and port.
+ * @param command the remote command; it shows in the node's process list, so it must not contain secrets
  */
 export function sshArguments(target: SshTarget, knownHosts: string, command = REMOTE_SHELL): string[] {
   refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
-    // Older releases of OpenSSH lack some of these options. This replaces the operator's own list, so it names all.
+    // Older OpenSSH releases lack some of these options. This setting replaces the operator's own list, so it must
+    // match everything.
     IgnoreUnknown: "*",
     BatchMode: "yes",
-    // The operator's configuration may start tmux at login, or open tunnels only. Here the command must run.
+    // Override an operator's configuration that starts tmux at login or only opens tunnels, so that the command runs.
     RemoteCommand: "none",
     SessionType: "default",
     StdinNull: "no",
@@ -79,12 +95,12 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
     UserKnownHostsFile: knownHosts,
     GlobalKnownHostsFile: "/dev/null",
     KnownHostsCommand: "none",
-    // A server has several keys; it must show the one that is pinned. RSA keys sign with SHA-2.
+    // A server has several host keys, so request the pinned type. RSA keys sign with SHA-2.
     HostKeyAlgorithms: type === "ssh-rsa" ? "rsa-sha2-512,rsa-sha2-256" : type,
     CheckHostIP: "no",
     UpdateHostKeys: "no",
     VerifyHostKeyDNS: "no",
-    // A shared connection that is open already was checked by another rule.
+    // Disable connection sharing: an existing connection was not verified against the pinned host key.
     ControlPath: "none",
     ControlMaster: "no",
     ClearAllForwardings: "yes",
@@ -140,7 +156,7 @@ function run(
     let stderr = "";
     const stop = (): void => {
       ssh.kill("SIGTERM");
-      // A jump host's program may outlive ssh and hold its pipes; the caller must not wait for that.
+      // A jump host's proxy process may outlive ssh and keep its pipes open, so close them rather than wait.
       for (const pipe of ssh.stdio) pipe?.destroy();
       reject(unapproved() ?? new SshFailure("interrupted", `${target.name} did not answer in time`));
     };
@@ -149,11 +165,11 @@ function run(
       !begun && check.failure ? new SshFailure("approval", check.failure) : undefined;
     signal?.addEventListener("abort", stop, { once: true });
 
-    // A connection that ends takes the pipe with it; the exit status says what happened.
+    // Ignore write errors from a closed connection; the exit status reports the failure.
     ssh.stdin.on("error", () => undefined);
     ssh.stderr.setEncoding("utf8").on("data", (chunk: string) => {
       if (!begun) check.read(chunk);
-      // A login banner precedes the mark, and explains no failure of the script.
+      // Discard everything before the marker: a login banner does not explain a script's failure.
       stderr = (stderr + chunk).split(`${OUTPUT_BEGINS}\n`).at(-1)!.slice(-MAX_ERROR_LENGTH);
     });
     createInterface({ input: ssh.stdout }).on("line", (line) => {
@@ -182,7 +198,8 @@ function run(
       else reject(new SshFailure("other", `the login shell on ${target.name} exited without running the command`));
     });
     ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}; echo ${OUTPUT_BEGINS} >&2\n${script}`);
-    // Left open for answers; a script that needs none must not wait for it to end.
+    // Keep standard input open only if `onLine` may reply. Otherwise close it, so that the script does not wait for
+    // EOF.
     if (!onLine) ssh.stdin.end();
   });
 }
@@ -199,8 +216,8 @@ export async function approveSshChecks(targets: readonly SshTarget[], options: S
 }
 
 /**
- * Runs a command on the node for the operator at this terminal, with this process's input and output.
- * @param command words; they are seen in the node's list of processes, so no secret may be among them
+ * Runs a command on a node, attached to this process's standard streams.
+ * @param command the program and its arguments; they show in the node's process list, so they must not contain secrets
  * @returns the command's exit status
  */
 export async function runInteractive(
@@ -223,7 +240,10 @@ export async function runInteractive(
   }
 }
 
-/** Root where sudo asks no password, as for scripts; the command is an argument, so standard input is free. */
+/**
+ * Wraps a command to run as root if passwordless sudo is available. The command is passed as an argument, which leaves
+ * standard input free.
+ */
 export function asRoot(command: string): string {
   return `sh -c ${quoted('if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -c "$1"; else exec sh -c "$1"; fi')} sh ${quoted(command)}`;
 }
@@ -240,9 +260,9 @@ const ERROR_PATTERNS: readonly (readonly [RegExp, SshFailureReason])[] = [
   ],
 ];
 
-/** @param status of the ssh program; null when a signal ended it */
+/** Classifies a failed ssh run by its exit status and error output. @param status null if a signal ended the process */
 export function sshFailure(target: SshTarget, status: number | null, stderr: string): SshFailure {
-  // 255 is ssh's own; anything else came from the node.
+  // Status 255 is ssh's own error; any other status comes from the remote command.
   const reason = status === 255 ? (ERROR_PATTERNS.find(([pattern]) => pattern.test(stderr))?.[1] ?? "other") : "other";
   if (reason === "host-key") {
     const shown = /SHA256:[A-Za-z0-9+/]+/.exec(stderr)?.[0] ?? "a key of another type";
@@ -252,7 +272,7 @@ export function sshFailure(target: SshTarget, status: number | null, stderr: str
   return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
 }
 
-/** As ssh-keygen -l prints it. */
+/** Returns a host key's SHA-256 fingerprint, in the format of `ssh-keygen -l`. */
 export function fingerprint(hostKey: string): string {
   return `SHA256:${createHash("sha256")
     .update(Buffer.from(hostKey.split(" ")[1] ?? "", "base64"))

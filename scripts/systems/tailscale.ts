@@ -15,7 +15,7 @@ export const TAILSCALE_API = "https://api.tailscale.com";
 export type TailscaleCredentials =
   { readonly apiKey: string } | { readonly clientId: string; readonly clientSecret: string };
 
-/** An expiry at Go's zero time means none: headscale reports that for a node without one. */
+/** A tailnet device. headscale reports Go's zero time as the expiry of a key that never expires. */
 const deviceSchema = z
   .object({
     name: z.string(),
@@ -49,7 +49,7 @@ export class TailscaleDenied extends Error {
 const tokenSchema = z.object({ access_token: z.string(), scope: z.string().optional() });
 type AccessToken = z.output<typeof tokenSchema>;
 
-/** headscale sends its policy as it was written: HuJSON, which has comments and trailing commas. */
+/** Converts HuJSON to JSON by removing comments and trailing commas. headscale returns its policy as it was written. */
 function standardJson(text: string): string {
   return text
     .replace(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, "$1")
@@ -59,7 +59,7 @@ function standardJson(text: string): string {
 export class TailscaleClient {
   private token: Promise<AccessToken> | undefined;
 
-  /** @param tailnet name as the admin console shows it */
+  /** @param tailnet the tailnet's name, as shown in the admin console */
   constructor(
     private readonly tailnet: string,
     private readonly credentials: TailscaleCredentials,
@@ -67,19 +67,22 @@ export class TailscaleClient {
     private readonly base: string = TAILSCALE_API,
   ) {}
 
-  /** Every device of the tailnet. Scope devices:core:read. */
+  /** Lists the tailnet's devices. Requires the devices:core:read scope. */
   async devices(): Promise<TailnetDevice[]> {
     return z
       .object({ devices: z.array(deviceSchema) })
       .parse(await this.get("devices?fields=all", "the list of devices")).devices;
   }
 
-  /** The tailnet's policy, as JSON. Scope policy_file:read. */
+  /** Returns the tailnet's policy as JSON. Requires the policy_file:read scope. */
   async policy(): Promise<Readonly<Record<string, unknown>>> {
     return z.record(z.string(), z.unknown()).parse(await this.get("acl", "the policy"));
   }
 
-  /** What is wrong with a policy, the results of its own tests included; empty when it could be posted. Changes nothing. Scope policy_file:read. */
+  /**
+   * Validates a policy without applying it. Returns its errors, including failed policy tests; empty if it is valid.
+   * Requires the policy_file:read scope.
+   */
   async validatePolicy(policy: unknown): Promise<string[]> {
     const response = await this.send("acl/validate", {
       method: "POST",
@@ -88,7 +91,7 @@ export class TailscaleClient {
     });
     if (response.status === 401 || response.status === 403)
       throw new TailscaleDenied(response.status, "to validate a policy");
-    // A policy that cannot be read is status 400, one whose tests fail is 200 with a message.
+    // An unparsable policy returns 400; one whose tests fail returns 200 with a message.
     if (response.status !== 200 && response.status !== 400)
       throw new UnexpectedResponse(response.status, "Tailscale's policy validation");
     if (response.text.trim() === "") return [];
@@ -102,7 +105,7 @@ export class TailscaleClient {
     ];
   }
 
-  /** Resolvers by domain. Scope dns:read. */
+  /** Returns the split DNS resolvers by domain. Requires the dns:read scope. */
   async splitDns(): Promise<Readonly<Record<string, readonly string[]>>> {
     const domains = z
       .record(z.string(), z.array(z.string()).nullable())
@@ -116,7 +119,7 @@ export class TailscaleClient {
     return (await this.accessToken()).scope?.match(/\S+/g) ?? [];
   }
 
-  /** Whether the OAuth client may act with a tag: otherwise it gets no token that is narrowed to it. */
+  /** Whether the OAuth client may use a tag, tested by requesting a token restricted to that tag. */
   async hasTag(tag: string): Promise<boolean> {
     await this.accessToken();
     try {

@@ -7,12 +7,15 @@ import { readClientSettings, readProductCa, type ClientSettings } from "./client
 export interface VaultCredentials {
   readonly vaultToken?: string;
   readonly vaultNamespace?: string;
-  /** PEM of the CAs of Vault's certificate. */
+  /** The CAs that signed Vault's certificate, in PEM. */
   readonly vaultCa?: string;
   readonly vaultClient?: ClientSettings;
 }
 
-/** @throws Error when a variable names a file or folder that cannot be read */
+/**
+ * Reads Vault's credentials from the VAULT_ variables and ~/.vault-token. @throws Error when a variable names a file or
+ * folder that cannot be read
+ */
 export function readVaultCredentials(variables: Variables, readFile: (path: string) => string): VaultCredentials {
   const set = (name: string): string | undefined => variables[name]?.trim() || undefined;
   const home = set("HOME");

@@ -1,4 +1,7 @@
-/** Whether foundation may use the paths in Vault that the environment names. It changes only what it created. */
+/**
+ * Checks that the environment's Vault paths do not conflict with existing mounts. The foundation stack changes only
+ * mounts that it created.
+ */
 import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
 import { ifCredentialed, type Connection } from "./connection";
@@ -7,7 +10,10 @@ import type { VaultMount } from "./vault";
 type VaultSettings = NonNullable<Environment["vault"]>;
 type Mounts = ReadonlyMap<string, VaultMount>;
 
-/** The descriptions that foundation has given its mount and its auth method in every release. */
+/**
+ * Descriptions that identify the KV mount and the auth method as created by foundation. They are the same in every
+ * release.
+ */
 export const OWN_KV_MOUNT = "Secrets of tv-goldviewfx";
 export const OWN_AUTH_METHOD = "Workload identities of Nomad";
 
@@ -39,7 +45,10 @@ export function kvMountConflict(
   };
 }
 
-/** @param path where `mount` is: at `kvMount`, above it or below it */
+/**
+ * Returns a conflict unless `mount` is a KV version 2 mount at exactly `kvMount`. @param path the mount's path, which
+ * may be above or below `kvMount`
+ */
 export function kvTypeConflict(
   kvMount: string,
   path: string,
@@ -65,14 +74,15 @@ export function authMethodConflict({ authPath }: VaultSettings, methods: Mounts)
   };
 }
 
-/** Vault refuses a mount above or below another one. */
+/** Finds a mount at, above or below a path. Vault does not allow nested mounts. */
 function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMount] | undefined {
   return [...mounts].find(([path]) => `${path}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${path}/`));
 }
 
 /**
- * Runs before foundation, whose apply would otherwise fail midway. Does nothing without Vault or its token.
- * A token that may not list mounts is left to Terraform: it may still refresh the ones that foundation has.
+ * Checks for Vault mount conflicts, which would make foundation's apply fail midway. Does nothing without Vault or a
+ * token. If the token may not list mounts, the check is left to Terraform, which may still be able to refresh its own
+ * mounts.
  * @throws ProblemError that lists the conflicts, or RejectedToken
  */
 export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {

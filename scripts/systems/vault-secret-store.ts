@@ -49,7 +49,10 @@ export class VaultSecretStore implements SecretStore {
     }
   }
 
-  /** A version 1 mount would accept our writes, without check-and-set, at paths that no job reads. */
+  /**
+   * Verifies once that the mount is KV version 2. Version 1 would accept writes without check-and-set, at paths that no
+   * job reads.
+   */
   private checkMount(): Promise<void> {
     this.mountChecked ??= this.requireVersion2().catch((error: unknown) => {
       this.mountChecked = undefined;

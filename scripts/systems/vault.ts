@@ -18,7 +18,7 @@ export interface VaultHealth {
   readonly initialized: boolean;
   readonly sealed: boolean;
   readonly standby: boolean;
-  /** Why the server answers no requests, although it is unsealed. */
+  /** Why the server cannot serve requests although it is unsealed; undefined if it can. */
   readonly isolationReason: string | undefined;
   readonly version: string;
   readonly clock: ClockOffset | undefined;
@@ -30,7 +30,7 @@ export interface VaultToken {
   readonly ttlSeconds: number | undefined;
 }
 
-/** What is mounted at a path. */
+/** A mounted secrets engine or auth method. */
 export interface VaultMount {
   readonly type: string;
   readonly options: Readonly<Record<string, string>>;
@@ -72,7 +72,7 @@ export interface VaultSecret {
   /** String and number fields, as strings. Other fields are preserved on write. */
   readonly fields: Readonly<Record<string, string>>;
   readonly otherFields?: Readonly<Record<string, unknown>>;
-  /** For check-and-set. */
+  /** The secret's version, for check-and-set writes. */
   readonly version: number;
   /** The latest version is deleted: nothing can be read, and version numbers continue from it. */
   readonly deleted?: boolean;
@@ -97,7 +97,7 @@ export class VaultClient {
     private readonly namespace?: string,
   ) {}
 
-  /** State of the server that answers. Needs no token. */
+  /** Returns the responding server's health. Needs no token. */
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
     const response = await this.send("/v1/sys/health");
@@ -113,7 +113,7 @@ export class VaultClient {
     };
   }
 
-  /** The token that this client has; undefined when Vault does not know it. */
+  /** Looks up this client's token; undefined if Vault does not recognize it. */
   async ownToken(): Promise<VaultToken | undefined> {
     const response = await this.send("/v1/auth/token/lookup-self");
     if (response.status === 403) return undefined;
@@ -134,12 +134,12 @@ export class VaultClient {
     return this.listMounts("/v1/sys/mounts", "Vault's mounts");
   }
 
-  /** Auth methods by path, likewise. */
+  /** Auth methods by path, without the trailing slash; undefined when the token may not list them. */
   authMethods(): Promise<ReadonlyMap<string, VaultMount> | undefined> {
     return this.listMounts("/v1/sys/auth", "Vault's auth methods");
   }
 
-  /** @throws RejectedToken unless Vault lets the token look itself up, which its default policy allows */
+  /** Checks that the token is valid by a self-lookup, which Vault's default policy allows. @throws RejectedToken */
   async requireValidToken(): Promise<void> {
     if (await this.ownToken()) return;
     throw new RejectedToken(
@@ -149,8 +149,9 @@ export class VaultClient {
   }
 
   /**
-   * The mount that contains a path, by the endpoint that the vault CLI uses: any right below the mount suffices.
-   * @returns undefined when there is none, or the token has no right there
+   * Returns the mount that contains a path. Uses the same endpoint as the vault CLI, for which any capability below the
+   * mount suffices.
+   * @returns undefined when there is no such mount, or the token has no access to it
    * @throws RejectedToken
    */
   async mountOf(path: string): Promise<(VaultMount & { readonly path: string }) | undefined> {
@@ -176,12 +177,12 @@ export class VaultClient {
   }
 
   /**
-   * A secret; undefined when nothing is at the path.
+   * Reads a KV version 2 secret; undefined if the path does not exist.
    * @throws UnexpectedResponse with status 403 when the token may not read it
    */
   async readSecret(mount: string, path: string): Promise<VaultSecret | undefined> {
     const response = await this.send(`/v1/${mount}/data/${path}`);
-    // With metadata it is one whose newest version was deleted.
+    // A 404 response with metadata means that the secret's latest version was deleted.
     const deleted = response.status === 404 && secretSchema.safeParse(parseJson(response.text)).data;
     if (deleted) return { fields: {}, ...deleted.data.metadata, deleted: true };
     if (response.status === 404) return undefined;
@@ -194,9 +195,9 @@ export class VaultClient {
   }
 
   /**
-   * Writes fields of a secret, and leaves its others as they are.
-   * @param before as it was read: a secret that another client changed since is left alone
-   * @throws UnexpectedResponse with status 403 when the token may not write it, 400 when it was changed since
+   * Writes fields of a secret with check-and-set, preserving its other fields.
+   * @param before the secret as last read; nothing is written if it has changed since
+   * @throws UnexpectedResponse with status 403 when the token may not write it, or 400 when it has changed
    */
   async writeSecret(
     mount: string,

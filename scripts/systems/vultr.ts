@@ -10,7 +10,7 @@ export const VULTR_CURL_HINTS = {
   plans: (region: string) => `curl ${VULTR_API}/v2/regions/${region}/availability`,
 };
 
-/** Vultr's largest page. */
+/** Vultr's maximum page size. */
 const PAGE_SIZE = 500;
 /** Far above Vultr's page count; guards against an endless cursor. */
 const MAX_PAGES = 20;
@@ -37,12 +37,15 @@ export class VultrClient {
     return z.object({ available_plans: z.array(z.string()) }).parse(json(response, "Vultr's plans")).available_plans;
   }
 
-  /** Names of the operating systems, as often as Vultr lists each. */
+  /** Returns the names of the operating systems, including any duplicates in Vultr's list. */
   async operatingSystems(): Promise<string[]> {
     return (await this.list("os", z.object({ name: z.string() }))).map((os) => os.name);
   }
 
-  /** Whether the key may use instances, from this machine's address: Vultr refuses an unknown key and an unknown address alike. */
+  /**
+   * Whether the API key may list instances from this machine's IP address. Vultr returns the same error for an unknown
+   * key and a disallowed address.
+   */
   async keyAccepted(): Promise<boolean> {
     const { status } = await this.get("instances?per_page=1", this.key);
     if (status === 401 || status === 403) return false;

@@ -1,4 +1,4 @@
-/** Breaks parts of the lab and heals them again; what is broken is in the ledger. */
+/** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { nomadServers, type Machine } from "../../systems/lab/machines";
@@ -46,7 +46,7 @@ export const ACTIONS = [
 ] as const;
 export type Action = (typeof ACTIONS)[number];
 
-/** Jobs and their allocations, as far as a break of a job needs them. */
+/** The Nomad operations needed to inject a fault into a job. */
 export interface JobControl {
   readonly allocations: () => Promise<readonly NomadAllocation[]>;
   readonly restartAllocation: (id: string) => Promise<void>;
@@ -54,28 +54,34 @@ export interface JobControl {
 
 export interface BreakerProps extends NetworkNamespacesProps {
   readonly machines: readonly Machine[];
-  /** Undefined while Nomad is not deployed: then only machines can be broken. */
+  /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
   readonly jobs: JobControl | undefined;
-  /** Addresses of the device by which this machine comes into the lab's tailnet. @default there is none: it comes by the container network's gateway */
+  /**
+   * Addresses of the container through which this machine joins the lab's tailnet. @default none: this machine connects
+   * through the container network's gateway
+   */
   readonly operator?: { readonly tailnet: string; readonly container: string };
-  /** @default .gvfx/lab/broken.json */
+  /** Record of the active faults. @default .gvfx/lab/broken.json */
   readonly ledger?: Ledger;
 }
 
 export interface BreakOptions {
-  /** For `slow`. @default 200 ms */
+  /** Packet delay added by the `slow` action. @default 200 ms */
   readonly delay?: Duration;
   /** Planned end of the fault. Informational. */
   readonly until?: Date;
 }
 
-/** Slower than any tailnet that is not relayed through another continent. */
+/**
+ * Packet delay of the `slow` action. It exceeds the latency of any tailnet that is not relayed through another
+ * continent.
+ */
 export const DEFAULT_DELAY = Duration.ms(200);
 
 const FREEZE_ATTEMPTS = 4;
 const FREEZE_AGAIN_AFTER = Duration.ms(500);
 
-/** One action, and its record when the fault lasts. */
+/** A planned fault injection, with its ledger entry if the fault lasts until it is healed. */
 interface Injection {
   readonly title: string;
   readonly record?: Broken;
@@ -92,9 +98,9 @@ export class Breaker {
   }
 
   /**
-   * Breaks the named targets. A fault that exists already stays.
-   * @returns the new records, to heal exactly these
-   * @throws Error when a name or its combination with the action makes no sense (nothing is broken then), or the engine does not do it
+   * Injects a fault into the named targets, skipping those that already have it.
+   * @returns the new ledger entries, so that the caller can heal exactly these
+   * @throws Error when a name is unknown or does not support the action (nothing is injected then), or Docker fails
    */
   async break(
     action: Action,
@@ -125,7 +131,7 @@ export class Breaker {
     const fresh = injections.filter((_, index) => !holding[index]);
     for (const { title } of injections.filter((_, index) => holding[index])) tell(`${title}: already in effect`);
     await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
-    // All at once: three servers that stop one after the other are another fault.
+    // Inject concurrently: stopping three servers one after another would test a different failure.
     const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), tell(title))));
     const failed = results.flatMap((result, index) =>
       result.status === "rejected" ? [{ injection: fresh[index], error: result.reason as Error }] : [],
@@ -141,10 +147,7 @@ export class Breaker {
     return fresh.flatMap(({ record }) => record ?? []);
   }
 
-  /**
-   * Undoes what is recorded: all of it, what has one of the names, or exactly the given entries.
-   * Healing what is well already does nothing.
-   */
+  /** Reverts recorded faults: all of them, those of the named targets, or exactly the given entries. Idempotent. */
   async heal(
     which: { readonly names?: readonly string[]; readonly entries?: readonly Broken[] } = {},
     tell: (line: string) => void = () => undefined,
@@ -164,7 +167,7 @@ export class Breaker {
     const byContainer = groupBy(chosen, (entry) => entry.within ?? entry.container);
     const results = await Promise.allSettled(
       [...byContainer.values()].map(async (list) => {
-        // A machine must run before anything in it can be healed.
+        // A machine must be running before faults inside it can be reverted.
         for (const entry of [...list].sort((a, b) => FAULTS.indexOf(a.fault) - FAULTS.indexOf(b.fault))) {
           await this.undo(entry);
           await this.ledger.remove(entry);
@@ -264,7 +267,7 @@ export class Breaker {
       case "crash-engine":
       case "crash-nomad": {
         const [unit, ...others] = CRASHED[action];
-        // systemd would start it again two seconds later; containers live on.
+        // Also stop the unit, or systemd would restart it two seconds later. Containers keep running.
         const script = `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`;
         return lasting(action, `${agent} killed, and not started again`, docker("exec", "sh", "-c", script));
       }
@@ -287,7 +290,7 @@ export class Breaker {
     }
   }
 
-  /** @throws Error when the lab has no tailnet that could fail in this way */
+  /** Returns the container of the tailnet's control server. @throws Error when the lab has no tailnet */
   private tailnetControl(action: string): string {
     const control = this.props.machines.find(({ role }) => role === "control");
     if (!control)
@@ -301,13 +304,16 @@ export class Breaker {
     await this.props.engine.text(["exec", this.tailnetControl(fault), "sh", "-c", MEMBERSHIP[fault][act](machine)]);
   }
 
-  /** The network in which agents talk to each other. */
+  /**
+   * Returns the network that cluster agents communicate over: the tailnet if the lab has one, else the container
+   * network.
+   */
   private tailnet({ address }: Machine, network: ContainerNetwork): ContainerNetwork {
     const { operator } = this.props;
     return operator ? { ...network, address, prefixLength: 32, gateway: operator.tailnet } : network;
   }
 
-  /** The kernel cannot freeze a process that waits for a disk, and the engine then pauses nothing. A moment later it works. */
+  /** Pauses a container, with retries: the kernel cannot freeze a process that is waiting for disk I/O. */
   private async freeze(container: string): Promise<void> {
     for (let left = FREEZE_ATTEMPTS; ; left--) {
       try {
@@ -381,16 +387,19 @@ export class Breaker {
     };
   }
 
-  /** Whether a recorded fault still holds: an operator may have started the machine by hand. Network faults are made again, because a restart heals them unnoticed. */
+  /**
+   * Whether a recorded fault is still in effect; an operator may have started the machine manually. Always false for
+   * network faults, so that they are injected again: a restart clears them silently.
+   */
   private async holds({ fault, container, within }: Broken): Promise<boolean> {
     const [state] = await (within ? this.props.engine.inside(within) : this.props.engine).inspect([container]);
     if (fault === "stop" || fault === "kill") return state?.running === false;
     return (fault === "pause" || fault === "task-pause") && state?.paused === true;
   }
 
-  /** Idempotent; a container that is gone needs no healing. */
+  /** Reverts one fault. Idempotent; does nothing if the container was removed. */
   private async undo({ fault, container, within }: Broken): Promise<void> {
-    // The control server keeps these, so the machine need not run.
+    // Membership faults are stored on the control server, so the machine need not be running.
     if (isMembership(fault)) return this.membership(fault, this.machineName(container), "heal");
     const engine = within ? this.props.engine.inside(within) : this.props.engine;
     if (within && !(await this.props.engine.inspect([within]))[0]?.running) return;
@@ -401,14 +410,14 @@ export class Breaker {
     } else if (fault === "stop" || fault === "kill") {
       if (!state.running) await engine.text(["start", container]);
     } else if (state.running) {
-      // A container that was stopped has lost its network, and the fault with it.
+      // Only for running containers: stopping one discards its network namespace, and the fault with it.
       if (isCrash(fault)) await engine.text(["exec", container, "systemctl", "start", ...CRASHED[fault]]);
       else await this.namespaces.run(container, fault === "slow" ? unslowScript : () => uncutScript(CHAIN[fault]));
     }
   }
 }
 
-/** The unit whose process is killed, and what would start it again. */
+/** systemd units of each crash fault: first the unit to kill, then any that would restart it. */
 const CRASHED = {
   "crash-consul": ["consul"],
   "crash-nomad": ["nomad"],

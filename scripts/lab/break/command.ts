@@ -18,11 +18,11 @@ import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
 export interface BreakDependencies extends CommandIo {
-  /** @default the engine of this machine */
+  /** Creates the fault injector. @default uses the local Docker daemon */
   readonly breaker?: (env: Environment, lab: Lab) => Breaker;
 }
 
-/** A breaker for the lab of this machine. */
+/** Creates a fault injector for the local lab. */
 export function labBreaker(env: Environment, lab: Lab, engine = new Engine()): Breaker {
   return new Breaker({
     engine,
@@ -36,7 +36,7 @@ export function labBreaker(env: Environment, lab: Lab, engine = new Engine()): B
   });
 }
 
-/** Finds Nomad only when a job is named: machines can be broken without it. */
+/** Returns job operations that connect to Nomad lazily, so that machine faults work without Nomad. */
 function jobControl(env: Environment, lab: Lab): JobControl {
   const nomad = () => {
     const client = labClients(env, lab, labAccess(env)).nomad;

@@ -1,4 +1,7 @@
-/** The lab's faults, on disk. Each is written before it begins and removed after its heal, so a crash loses none. */
+/**
+ * On-disk record of the lab's active faults. Each is written before injection and removed after healing, so a crash
+ * loses none.
+ */
 import { mkdirSync, readFileSync, rmdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -8,7 +11,7 @@ import { parseJson } from "../../command/json";
 import { replaceFile } from "../../systems/replace-file";
 import { LARGEST_PACKET } from "./network";
 
-/** Faults that last until they are healed, in the order of healing. */
+/** Faults that last until they are healed, in the order in which they must be healed. */
 export const FAULTS = [
   "stop",
   "kill",
@@ -31,12 +34,12 @@ export type Fault = (typeof FAULTS)[number];
 
 const brokenSchema = z.object({
   fault: z.enum(FAULTS),
-  /** Machine or job, as it was named. */
+  /** Name of the affected machine or job. */
   name: z.string(),
-  /** Group by whose name it was broken; a heal of that name heals it too. */
+  /** Name of the target group, such as "consul", if one was given. Healing that group heals this fault too. */
   group: z.string().optional(),
   container: z.string(),
-  /** Container in whose own engine `container` is: a task on a node. */
+  /** For a task: the node container whose Docker daemon runs `container`. */
   within: z.string().optional(),
   since: z.iso.datetime(),
   /** Planned end of the fault. Informational. */
@@ -46,14 +49,14 @@ export type Broken = z.output<typeof brokenSchema>;
 
 const ledgerSchema = z.object({ version: z.literal(1), broken: z.array(brokenSchema) });
 
-/** A change of the file takes milliseconds: a lock that is older was left by a crash. */
+/** Age at which a ledger lock is assumed to be left by a crash. An update takes only milliseconds. */
 const LOCK_IS_STALE = Duration.seconds(5);
 const LOCK_RETRY = Duration.ms(20);
 
 export class Ledger {
   constructor(readonly file = ".gvfx/lab/broken.json") {}
 
-  /** @throws Error when the file is not one of ours */
+  /** Returns the recorded faults. @throws Error when the file is not a valid ledger */
   read(): Broken[] {
     let text: string;
     try {
@@ -72,7 +75,7 @@ export class Ledger {
     return parsed.data.broken;
   }
 
-  /** Adds entries; one that is there already keeps its time. */
+  /** Adds entries. An existing entry keeps its start time. */
   async add(entries: readonly Broken[]): Promise<void> {
     await this.change((all) => [...all, ...entries.filter((entry) => !all.some((other) => sameFault(other, entry)))]);
   }
@@ -97,7 +100,7 @@ export function sameFault(a: Broken, b: Broken): boolean {
   return a.fault === b.fault && a.container === b.container && a.within === b.within;
 }
 
-/** "server-1 is paused since 21:03:10", for people. */
+/** Describes a fault for display, such as "server-1 is paused since 21:03:10". */
 export function describeBroken({ fault, name, container, within, since, until }: Broken): string {
   const state: Readonly<Record<Fault, string>> = {
     stop: "is stopped",

@@ -1,6 +1,6 @@
-/** Scripts for the lab's control server: what an administrator, or the time, does to a member. */
+/** Scripts for the lab's headscale server that expire a machine's key or remove its tags, and revert both. */
 
-/** What a machine that the platform does not know carries. */
+/** Tailnet tag for machines that are not part of the platform. */
 const STRANGER = "tag:outside";
 
 const idOf = (name: string): string =>

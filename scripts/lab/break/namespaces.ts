@@ -1,4 +1,4 @@
-/** Runs scripts in the network of a container: most images have no iptables of their own. */
+/** Runs scripts in a container's network namespace from a sidecar container, because most images lack iptables. */
 import { EngineError, type ContainerNetwork, type Engine } from "../../systems/docker";
 import { lacksNetem } from "./network";
 
@@ -6,7 +6,7 @@ export interface NetworkNamespacesProps {
   readonly engine: Engine;
   /** Name of the lab's network. */
   readonly network: string;
-  /** Image with iptables, ip and tc: the node's. */
+  /** Image that provides iptables, ip and tc. The lab uses its node image. */
   readonly toolImage: string;
 }
 
@@ -14,8 +14,9 @@ export class NetworkNamespaces {
   constructor(private readonly props: NetworkNamespacesProps) {}
 
   /**
-   * @param script made of the container's place in the lab's network
-   * @throws EngineError when the container does not run, or the script fails
+   * Runs a script in a container's network namespace.
+   * @param script builds the script from the container's address in the lab's network
+   * @throws EngineError when the container is not running, or the script fails
    */
   async run(container: string, script: (network: ContainerNetwork) => string): Promise<void> {
     const { engine, toolImage } = this.props;

@@ -1,38 +1,43 @@
 /**
- * Shell scripts that cut a machine off, or slow it down, inside its own network
- * namespace. They change nothing on the host, so they work in Docker Desktop's
- * virtual machine, too. All rules are in a chain of their own, which a heal removes.
+ * Shell scripts that partition or slow down a machine inside its network namespace. They change nothing on the host, so
+ * they also work in Docker Desktop's VM. Each fault has a dedicated iptables chain, which healing removes.
  */
 import type { Duration } from "../../../contracts/units";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { ContainerNetwork } from "../../systems/docker";
 
-/** Cut off from the lab's network. */
+/** iptables chain that isolates a machine from the lab's network. */
 export const PARTITION_CHAIN = "GVFX-PARTITION";
-/** A Nomad server cut off from the other servers. */
+/** iptables chain that isolates a Nomad server from the other servers. */
 export const QUORUM_CHAIN = "GVFX-QUORUM";
 
-/** A machine whose Consul or Nomad agent is cut off, while all other traffic goes on. */
+/** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
 export const CUT_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
 export type CutCluster = keyof typeof CUT_CHAINS;
-/** RPC, gossip, HTTP and gRPC of Consul; HTTP, RPC and gossip of Nomad. */
+/** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
 const CUT_PORTS: Readonly<Record<CutCluster, readonly string[]>> = {
   consul: ["8300:8302", "8500:8503"],
   nomad: [`${CLUSTER_PORTS.nomadHttp}:${CLUSTER_PORTS.nomadSerf}`],
 };
 
-/** Peers reach each other by the tailnet's relay alone, as behind a strict firewall. */
+/** iptables chain that forces traffic between peers through the tailnet's relay, as a strict firewall would. */
 export const RELAY_CHAIN = "GVFX-RELAY";
-/** Larger packets are lost silently, as on a path with a smaller MTU whose routers do not report it. */
+/** iptables chain that silently drops large packets, simulating a path MTU black hole. */
 export const SMALL_CHAIN = "GVFX-SMALL";
-/** A full packet of WireGuard in a tailnet has 1,340 bytes; what opens a connection passes. */
+/**
+ * Packets above this size in bytes are dropped. A full WireGuard packet in a tailnet has 1,340 bytes; handshakes still
+ * pass.
+ */
 export const LARGEST_PACKET = 1_200;
 
-/** Packets of tasks are forwarded, those of agents are the machine's own. */
+/** Built-in chains to hook into. Tasks' packets traverse FORWARD; agents' packets traverse INPUT and OUTPUT. */
 const HOOKS = ["INPUT", "OUTPUT", "FORWARD"];
 const NETEM_MISSING = "gvfx: no netem";
 
-/** Drops everything to and from the network but the gateway, which is the operator's way in by published ports. A machine still reaches itself. */
+/**
+ * Returns a script that drops a machine's traffic with the lab's network. Local traffic still passes, as does the
+ * gateway's, through which the operator reaches published ports.
+ */
 export function partitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
   const subnet = `${address}/${prefixLength}`;
   return cut(PARTITION_CHAIN, subnet, [
@@ -43,7 +48,10 @@ export function partitionScript({ address, prefixLength, gateway }: ContainerNet
   ]);
 }
 
-/** Drops what Nomad servers say to each other (RPC and gossip); everything else, their own clients included, goes on. */
+/**
+ * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of their own clients,
+ * is unaffected.
+ */
 export function quorumScript({ address, prefixLength }: ContainerNetwork, peers: readonly string[]): string {
   const ports = `${CLUSTER_PORTS.nomadRpc}:${CLUSTER_PORTS.nomadSerf}`;
   return cut(
@@ -60,7 +68,10 @@ export function quorumScript({ address, prefixLength }: ContainerNetwork, peers:
   );
 }
 
-/** Drops traffic to and from other machines on a cluster's ports. Programs on the machine still reach its own agent, and the operator its published ports. */
+/**
+ * Returns a script that drops traffic with other machines on the Consul or Nomad ports. Local programs still reach the
+ * agent, and the operator still reaches published ports.
+ */
 export function cutScript({ address, prefixLength, gateway }: ContainerNetwork, cluster: CutCluster): string {
   return cut(CUT_CHAINS[cluster], `${address}/${prefixLength}`, [
     `-s ${gateway} -j RETURN`,
@@ -76,7 +87,7 @@ export function cutScript({ address, prefixLength, gateway }: ContainerNetwork, 
   ]);
 }
 
-/** Drops direct traffic between peers, which is UDP; the relay uses TCP. */
+/** Returns a script that drops direct peer traffic, which is UDP. The relay uses TCP. */
 export function relayScript({ address, prefixLength }: ContainerNetwork): string {
   return cut(RELAY_CHAIN, `${address}/${prefixLength}`, [`-i "$device" -p udp -j DROP`, `-o "$device" -p udp -j DROP`]);
 }
@@ -96,7 +107,7 @@ function cut(chain: string, subnet: string, rules: readonly string[]): string {
   ].join("\n");
 }
 
-/** Takes a chain away; nothing to do when it is not there. */
+/** Returns a script that removes an iptables chain, if it exists. */
 export function uncutScript(chain: string): string {
   return [
     "set -eu",
@@ -105,7 +116,7 @@ export function uncutScript(chain: string): string {
   ].join("\n");
 }
 
-/** Delays every packet that the machine sends, and thereby each answer. */
+/** Returns a script that delays every outgoing packet, and therefore every response. */
 export function slowScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
   return [
     "set -eu",
@@ -116,7 +127,7 @@ export function slowScript({ address, prefixLength }: ContainerNetwork, delay: D
   ].join("\n");
 }
 
-/** Takes the delay away; nothing to do when there is none. */
+/** Returns a script that removes the packet delay, if there is one. */
 export function unslowScript({ address, prefixLength }: ContainerNetwork): string {
   return [
     "set -eu",
@@ -125,12 +136,12 @@ export function unslowScript({ address, prefixLength }: ContainerNetwork): strin
   ].join("\n");
 }
 
-/** Whether a slow script failed for want of a kernel module. */
+/** Whether an error message says that the kernel lacks the netem module, which packet delays need. */
 export function lacksNetem(message: string): boolean {
   return message.includes(NETEM_MISSING);
 }
 
-/** The interface by which the machine is in the lab's network. */
+/** Returns shell code that sets $device to the network interface with an address in the subnet. */
 function deviceOf(subnet: string): string {
   return [
     `device=$(ip -4 -o address show to ${subnet} | awk 'NR == 1 { print $2 }')`,

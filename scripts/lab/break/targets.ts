@@ -1,4 +1,4 @@
-/** What a name on the command line means: a machine, some machines, the Nomad servers among themselves, or a job. */
+/** Resolves command-line names to fault targets: a machine, a group of machines, the Nomad quorum, or a job. */
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { Machine } from "../../systems/lab/machines";
 import { jobNamed } from "../../health/inside/tasks";
@@ -8,12 +8,12 @@ export type Target =
   | { readonly kind: "nomad-servers"; readonly name: string }
   | { readonly kind: "job"; readonly name: JobName };
 
-/** The three Consul servers. */
+/** Target name for all three Consul servers. */
 export const CONSUL = "consul";
-/** The Nomad servers' talk with each other; their machines and clients go on. */
+/** Target name for the traffic between the Nomad servers. Their machines and clients keep running. */
 export const NOMAD_SERVERS = "nomad-servers";
 
-/** @throws Error that names everything there is, when a name is none of it */
+/** Resolves names to fault targets. @throws Error that lists the valid names, when a name is unknown */
 export function targetsOf(names: readonly string[], machines: readonly Machine[]): Target[] {
   const unknown: string[] = [];
   const targets = names.flatMap((name): Target[] => {

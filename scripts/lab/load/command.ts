@@ -19,7 +19,7 @@ interface LoadFlags {
   readonly token?: string;
 }
 
-/** Hidden: for tests of deploys, and for their authors. Exit status 1 when any request failed. */
+/** Registers `gvfx lab load`, a hidden command for deploy tests. It exits with 1 if any request failed. */
 export function registerLoad(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
   lab
     .command("load", { hidden: true })

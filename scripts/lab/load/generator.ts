@@ -1,7 +1,6 @@
 /**
- * Sends requests at a constant rate, whether earlier ones were answered or not:
- * a client that waits for a stalled service would hide the stall. Nothing is
- * repeated, so every failure a client would have seen is counted.
+ * Open-loop load generator: sends requests at a constant rate without waiting for responses, because waiting would hide
+ * a stalled service. It never retries, so every failure that a client would see is counted.
  */
 import { randomBytes } from "node:crypto";
 import http from "node:http";
@@ -10,40 +9,43 @@ import { Duration } from "../../../contracts/units";
 import { Tally, type FailureKind, type LoadResult } from "./tally";
 
 export interface LoadOptions {
-  /** Where the service is, without a path: "http://127.0.0.1:18787". */
+  /** Base URL of the service, such as "http://127.0.0.1:18787". */
   readonly url: string;
-  /** Requests a second. */
+  /** Requests per second. */
   readonly rate: number;
-  /** @default until `signal` ends it */
+  /** How long to send requests. @default until `signal` is aborted */
   readonly duration?: Duration;
-  /** Read one after the other. @default ["/health"] */
+  /** Paths for GET requests, used in rotation. @default ["/health"] */
   readonly reads?: readonly string[];
-  /** A call that must not be sent twice, and its share of all requests, from 0 to 1. @default none */
+  /** A non-idempotent POST request, and its share of all requests, from 0 to 1. @default none */
   readonly write?: { readonly path: string; readonly body: (id: string) => unknown; readonly share: number };
   /** Sent as Bearer token. @default none */
   readonly token?: string;
-  /** @default 10 s */
+  /** Timeout of each request. @default 10 s */
   readonly timeout?: Duration;
-  /** Ends the load; requests under way are waited for. */
+  /** Stops sending. Requests in flight are still awaited. */
   readonly signal?: AbortSignal;
 }
 
-/** Far above any answer that a person would wait for, and below the gateway's own. */
+/** Default request timeout: far longer than a user would wait, and shorter than the gateway's timeout. */
 const ANSWER_TIMEOUT = Duration.seconds(10);
-/** The gateway closes idle connections after 30 s. One that was idle for this long is not used again, because a request could meet the close. */
+/**
+ * Idle time after which a connection is not reused. The gateway closes idle connections after 30 s, and a request could
+ * race with that.
+ */
 const IDLE_CONNECTION = Duration.seconds(10);
-/** One slice of sending; below a millisecond timers are not exact. */
+/** Shortest pause between batches of requests. Timers are inaccurate below one millisecond. */
 const SLICE_MS = 2;
 const MAX_DETAIL = 160;
 
-/** One load: what it was, once it has ended, and what it is so far. */
+/** A running load test: its ID, its final result, and its result so far. */
 export interface Load {
   readonly run: string;
   readonly done: Promise<LoadResult>;
   readonly soFar: () => LoadResult;
 }
 
-/** Begins a load. */
+/** Starts sending requests at a constant rate. */
 export function startLoad(options: LoadOptions): Load {
   const { url, rate, duration, reads = ["/health"], write, token, timeout = ANSWER_TIMEOUT, signal } = options;
   const target = new URL(url);
@@ -62,7 +64,8 @@ export function startLoad(options: LoadOptions): Load {
   const now = (): number => performance.now() - began;
   const limit = duration ? Math.round((rate * duration.milliseconds) / 1_000) : Infinity;
   const underWay = new Set<Promise<void>>();
-  // More than the rate makes within a timeout are open only when this machine is behind itself: further connections would use up its files.
+  // Cap the requests in flight at rate × timeout. More occur only when this machine falls behind, and would exhaust its
+  // file descriptors.
   const most = Math.ceil((rate * timeout.milliseconds) / 1_000);
 
   const send = async (n: number): Promise<void> => {
@@ -101,7 +104,7 @@ export function startLoad(options: LoadOptions): Load {
   return { run, done: sendAll(), soFar: () => tally.result(now() / 1_000) };
 }
 
-/** Whether the n-th request is one of a share, evenly spread: of 30 %, three of any ten. */
+/** Whether request number `n` falls in an evenly spread share of all requests. For 30 %, three of any ten do. */
 export function isDue(n: number, share: number): boolean {
   return Math.floor((n + 1) * share + 1e-9) > Math.floor(n * share + 1e-9);
 }
@@ -116,7 +119,7 @@ interface OneRequest {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Sends once; what failed, if anything did. */
+/** Sends one request without retrying. Returns the failure, or undefined on success. */
 function once({
   target,
   path,

@@ -1,17 +1,19 @@
-/** Counts what became of the requests of a load: pure, so what is claimed of a deploy can be tested. */
+/**
+ * Aggregates the request outcomes of a load test. Free of I/O, so that the figures reported for a deploy can be tested.
+ */
 import { percentile } from "../../command/collections";
 
 export type FailureKind = "connection" | "timeout" | "status";
 
-/** What became of one request. Times in milliseconds since the load began. */
+/** The outcome of one request. Times are in milliseconds since the load test began. */
 export interface Outcome {
   readonly id: string;
   readonly method: "GET" | "POST";
-  /** When it should have been sent: an answer that comes late because the sender was late is late all the same. */
+  /** Scheduled send time. Latency is measured from here, so that it includes the sender's own delay. */
   readonly dueMs: number;
   readonly sentMs: number;
   readonly endMs: number;
-  /** Undefined when the answer was a good one. */
+  /** Why the request failed; undefined if it succeeded. */
   readonly failure?: { readonly kind: FailureKind; readonly detail: string };
 }
 
@@ -22,16 +24,20 @@ export interface Count {
 }
 
 export interface LoadResult extends Count {
-  /** Beginning of every request's `x-request-id`. */
+  /** ID of the load test, which prefixes every request's `x-request-id`. */
   readonly run: string;
   readonly seconds: number;
-  /** Requests a second that were asked for. */
+  /** Target rate in requests per second. */
   readonly rate: number;
-  /** Sent later than they should have been, by more than `LATE_MS`: the sender had no time, so the rate was not kept. */
+  /**
+   * Number of requests sent more than `LATE_MS` behind schedule, which means that the sender could not keep the rate.
+   */
   readonly late: number;
   readonly byMethod: Readonly<Record<"GET" | "POST", Count>>;
   readonly byKind: Readonly<Record<FailureKind, number>>;
-  /** Milliseconds from when a request was due until its answer, of the good ones. Undefined when there was none. */
+  /**
+   * Latency of successful requests in milliseconds, from scheduled send time to response. Undefined if none succeeded.
+   */
   readonly latency:
     { readonly p50: number; readonly p95: number; readonly p99: number; readonly max: number } | undefined;
   readonly firstFailures: readonly {
@@ -43,9 +49,12 @@ export interface LoadResult extends Count {
   }[];
 }
 
-/** Four periods of the usual rate of 200 a second; below that the arrivals are still even. */
+/**
+ * Delay after which a request counts as sent late: four intervals at the usual 200 per second. Shorter delays leave
+ * arrivals evenly spaced.
+ */
 export const LATE_MS = 20;
-/** Enough to see a pattern. */
+/** Number of failures listed individually; enough to show a pattern. */
 const FIRST_FAILURES = 20;
 
 export class Tally {

@@ -1,4 +1,4 @@
-/** `gvfx lab outages`: Consul, OpenBao and the Nomad servers, each away for a while. */
+/** `gvfx lab outages`: takes down Consul, OpenBao and the Nomad quorum in turn, and checks that tasks keep running. */
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
@@ -11,7 +11,7 @@ import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
 export interface OutagesDependencies extends CommandIo {
-  /** @default the lab of this machine */
+  /** Creates the operations that an outage test runs against. @default the local lab */
   readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageSources>;
 }
 

@@ -1,4 +1,7 @@
-/** Takes one part of the cluster away for a while, and watches that everything goes on. Then brings it back, and waits until all is well. */
+/**
+ * Takes one cluster component down and checks that tasks keep running, then restores it and waits until the lab is
+ * healthy.
+ */
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../load/tally";
 import { isWell, type LabStatus } from "../status/report";
@@ -8,23 +11,23 @@ export type Outage = (typeof OUTAGES)[number];
 
 /** A task's container on its node. */
 export interface TaskContainer {
-  /** "gvfx-api on server-1: api". */
+  /** Display name, such as "gvfx-api on server-1: api". */
   readonly name: string;
   readonly id: string;
 }
 
-/** What an outage needs of the lab. */
+/** The lab operations that an outage test uses. */
 export interface OutageSources {
   readonly status: () => Promise<LabStatus>;
   /** Containers of the tasks that should always run. */
   readonly tasks: () => Promise<readonly TaskContainer[]>;
-  /** Ids of all containers that run on the nodes now. */
+  /** Returns the IDs of all containers now running on the nodes. */
   readonly running: () => Promise<ReadonlySet<string>>;
   readonly takeAway: (outage: Outage) => Promise<void>;
   readonly bringBack: (outage: Outage) => Promise<void>;
-  /** Begins light traffic; ends when the signal says so. */
+  /** Sends light traffic until the signal is aborted. */
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
-  /** When the last announced attempt of any template falls due, in milliseconds since 1970. */
+  /** Returns the time of the latest scheduled retry of any Nomad template, in epoch milliseconds. */
   readonly lastTemplateRetry: () => Promise<number | undefined>;
   readonly now: () => number;
   readonly wait: (time: Duration, signal?: AbortSignal) => Promise<void>;
@@ -38,24 +41,34 @@ export interface OutageResult {
   readonly restarted: readonly { readonly task: string; readonly afterSeconds: number }[];
   readonly requests: { readonly sent: number; readonly failed: number };
   readonly firstFailures: LoadResult["firstFailures"];
-  /** From the heal on; undefined when it did not get well in time. */
+  /** Seconds from the end of the outage until the lab was healthy; undefined if it did not recover in time. */
   readonly secondsUntilWell: number | undefined;
-  /** What was not well when the time was up. */
+  /** Problems that remained when the recovery timeout expired. */
   readonly problems: readonly string[];
 }
 
-/** No restart is missed between two samples: a container that Nomad replaces has another id from then on. */
+/**
+ * Interval between checks of the running containers. No restart is missed, because a replacement container has a new
+ * ID.
+ */
 const SAMPLE_EVERY = Duration.seconds(5);
-/** A check that is about to fail does so within its interval and its timeout. */
+/**
+ * How long the lab must stay healthy to count as recovered. A health check that is about to fail does so within its
+ * interval plus its timeout.
+ */
 const STAYS_WELL = Duration.seconds(10);
-/** Twice the longest pause between a template's attempts (Nomad's default: one minute), and what follows from it. */
+/**
+ * Time allowed for recovery: twice the longest backoff between template retries (Nomad's default is one minute), plus
+ * time for their effects.
+ */
 export const WELL_WITHIN = Duration.minutes(3);
-/** An attempt takes as long as a connection may. */
+/** Time allowed for one template retry, equal to the time that a connection may take. */
 const ATTEMPT_TAKES = Duration.seconds(3);
 
 /**
- * @param signal brings the part back at once
- * @throws Error when the lab is not well before the outage: the result would prove nothing
+ * Runs one outage, and reports task restarts, failed requests and recovery time.
+ * @param signal ends the outage immediately
+ * @throws Error when the lab is already unhealthy, because the result would prove nothing
  */
 export async function runOutage(
   outage: Outage,
@@ -125,7 +138,10 @@ export async function runOutage(
   };
 }
 
-/** Well since when, once it has stayed so and no template waits for another attempt. */
+/**
+ * Waits until the lab stays healthy and no template retry is pending. Returns when it became healthy, or the remaining
+ * problems.
+ */
 async function untilWell(
   healedAt: number,
   { status, lastTemplateRetry, now, wait, write }: OutageSources,
@@ -150,12 +166,12 @@ async function untilWell(
   return { wellAt: undefined, problems };
 }
 
-/** No task restarted, and all was well again in time. Failed requests are only reported: the reader judges them. */
+/** Whether no task restarted and the lab recovered in time. Failed requests are reported, but do not fail the test. */
 export function passed({ restarted, secondsUntilWell }: OutageResult): boolean {
   return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= WELL_WITHIN.seconds;
 }
 
-/** Results as a Markdown table, for docs/guides/lab.md. */
+/** Formats the outage results as a Markdown table, for docs/guides/lab.md. */
 export function outageTable(results: readonly OutageResult[]): string {
   return [
     "| down | minutes | tasks restarted | failed requests | seconds until healthy |",

@@ -1,4 +1,4 @@
-/** The lab of this machine, as outages see it. */
+/** Implements the operations of an outage test against the local lab. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
@@ -14,13 +14,13 @@ import { runningTasks } from "../../health/inside/tasks";
 import type { Outage, OutageSources, TaskContainer } from "./outage";
 import { lastTemplateRetry } from "./templates";
 
-/** On each node's gateway; enough to see a gap of a second, and no load to speak of. */
+/** Request rate to each node's gateway: enough to detect a one-second gap, while adding negligible load. */
 const REQUESTS_PER_SECOND = 5;
-/** A call that the API answers by itself, and one for which it asks Convex. */
+/** Paths to request: one that the API serves by itself, and one that queries Convex. */
 const READS = ["/health", "/ops/ingestion/runs?page_size=1"];
-/** Twenty minutes of an agent that complains about everything. */
+/** Journal lines to search: twenty minutes of output from a Nomad agent that logs errors continuously. */
 const JOURNAL_LINES = 20_000;
-/** More than all templates of a node fail in the longest pause between attempts. */
+/** Retry messages to parse: more than all templates on a node can log during the longest backoff. */
 const RETRY_LINES = 500;
 
 export async function labOutageSources(
@@ -36,7 +36,7 @@ export async function labOutageSources(
   const { nomad } = labClients(env, lab, access);
   if (!nomad)
     throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
-  // Now: while OpenBao is away nobody can read it.
+  // Read the token now: it is unavailable while OpenBao is down.
   const token = await readSecretValue(connect(env), "API_TOKEN");
   const away = new Map<Outage, Awaited<ReturnType<typeof breaker.break>>>();
 

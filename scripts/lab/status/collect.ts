@@ -1,4 +1,4 @@
-/** Asks the engine for the machines, and the platform in them how it is. */
+/** Collects the lab's status: machine states from Docker, and health from the platform that runs on them. */
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
 import { platformSources } from "../../health/status/sources";
@@ -11,13 +11,16 @@ import { labMachines, type Machine } from "../../systems/lab/machines";
 import { labStatus, type LabStatus, type MachineStatus } from "./report";
 
 export interface StatusSources {
-  /** @default the engine of this machine */
+  /** Docker client. @default the local Docker daemon */
   readonly engine?: Engine;
-  /** @default .gvfx/lab/broken.json */
+  /** Record of the injected faults. @default .gvfx/lab/broken.json */
   readonly ledger?: Ledger;
 }
 
-/** @throws EngineError when no engine answers */
+/**
+ * Returns the status of the lab's machines, cluster and jobs. @throws EngineError when the Docker daemon does not
+ * respond
+ */
 export async function collectStatus(
   env: Environment,
   lab: Lab,

@@ -1,4 +1,4 @@
-/** `gvfx lab status`: is all well, and if not, what helps? */
+/** `gvfx lab status`: reports the lab's health, with a suggested fix for each problem. */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
@@ -12,11 +12,14 @@ import { isWell, type LabStatus } from "./report";
 import { textStatus } from "./text";
 
 export interface StatusDependencies extends CommandIo {
-  /** @default what engine, Consul, OpenBao and Nomad answer */
+  /** Collects the status. @default queries Docker, Consul, OpenBao and Nomad */
   readonly collect?: (env: Environment, lab: Lab) => Promise<LabStatus>;
 }
 
-/** Drills use `collectStatus` alone: they wait for a healthy platform, whatever claims exist. */
+/**
+ * Returns the lab's status together with operators' claims. Drills call `collectStatus` instead, because claims must
+ * not affect their wait for a healthy platform.
+ */
 async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ClaimsSeen>> {
   const status = await collectStatus(env, lab);
   // An unreachable Consul is already among the problems.

@@ -1,4 +1,4 @@
-/** What the lab is like, as data, and what is not well about it. Pure: what was seen comes in, lines for people go out. */
+/** Derives the lab's status and its list of problems from observations. Performs no I/O. */
 import { jobsOf, platformProblems, type JobStatus, type PlatformSeen, type Problem } from "../../health/status/report";
 import { labHints } from "../../systems/lab/hints";
 import { describeBroken, type Broken } from "../break/ledger";
@@ -7,7 +7,7 @@ export interface MachineStatus {
   readonly name: string;
   readonly address: string;
   readonly state: "running" | "paused" | "stopped" | "missing";
-  /** How often the engine started it again by itself. */
+  /** Number of times that Docker restarted the container automatically. */
   readonly restarts: number;
   readonly health: string | undefined;
 }
@@ -19,7 +19,7 @@ export interface LabSeen extends PlatformSeen {
 
 export interface LabStatus extends LabSeen {
   readonly jobs: readonly JobStatus[];
-  /** Empty when all is well. */
+  /** Problems found; empty when the lab is healthy. */
   readonly problems: readonly Problem[];
 }
 
@@ -41,7 +41,7 @@ function machineProblems({ machines, broken }: LabSeen): Problem[] {
   const unexplained = machines.filter(({ name }) => !broken.some((entry) => entry.name === name));
   const stopped = unexplained.filter(({ state }) => state === "stopped").map(({ name }) => name);
   return [
-    // A restarted engine does not start all of them again.
+    // Several stopped machines suggest a Docker daemon restart, which does not bring every container back.
     ...(stopped.length > 1
       ? [{ what: `${stopped.join(", ")} are not running`, help: UP }]
       : stopped.map((name) => ({ what: `${name} is not running`, help: `docker start gvfx-lab-${name}` }))),
@@ -56,7 +56,6 @@ function machineProblems({ machines, broken }: LabSeen): Problem[] {
   ];
 }
 
-/** Whether nothing at all is amiss. */
 export function isWell({ problems }: Pick<LabStatus, "problems">): boolean {
   return problems.length === 0;
 }

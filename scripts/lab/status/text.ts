@@ -1,4 +1,4 @@
-/** The lab's status for people. */
+/** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
 import { claimsText, type ClaimsSeen } from "../../health/status/claims";
 import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";

@@ -1,17 +1,20 @@
-/** Client for a gateway's own state. */
+/** Reads a gateway's trading state. */
 import { z } from "zod";
 import { TRADING_STATE_PATH } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
 import { request } from "../http";
 
-/** HAProxy answers without a backend. */
+/** Short, because HAProxy serves the trading state itself, without calling a backend. */
 const TIMEOUT = Duration.seconds(2);
 
 const stateSchema = z.object({ trading: z.enum(["halted", "open"]), inFlight: z.number() });
 export type GatewayTrading = z.output<typeof stateSchema>;
 
-/** @throws Unreachable, or Error for the gateway of an earlier release */
+/**
+ * Returns whether a gateway has halted trading, and its number of requests in flight. @throws Unreachable, or Error if
+ * the gateway predates trading halts
+ */
 export async function readGatewayTrading(address: string): Promise<GatewayTrading> {
   const { text } = await request(`${address}${TRADING_STATE_PATH}`, {
     connectTimeout: TIMEOUT,

@@ -1,9 +1,10 @@
 /**
- * The app's call that ingests from the exchange. It answers when the ingest is done, and only then: a response that does
- * not come says nothing, since the app goes on without its caller.
+ * Client for the app's endpoint that ingests market data from the exchange. The app responds only when ingestion has
+ * finished, and continues if the caller disconnects, so a missing response leaves the outcome unknown.
  *
- * `POST /ingestion/bingx/backfill` rather than `/bingx/market-data/backfill`: the latter counts as a scheduled run, skips
- * feeds that ran within the worker's interval, and answers 202 in any case. This one ingests all feeds and says what it did.
+ * Uses `POST /ingestion/bingx/backfill`, which ingests all feeds and reports what it wrote.
+ * `/bingx/market-data/backfill` counts as a scheduled run, skips feeds that ran within the worker's interval, and
+ * always returns 202.
  */
 import { z } from "zod";
 import { BACKFILL_PATH, LONGEST_CALL } from "../../../contracts/http";
@@ -14,40 +15,44 @@ import { parseJson } from "../../command/json";
 import type { Side } from "../sides";
 import { requestApp } from "./request";
 
-/** The gateway gives up after LONGEST_CALL, and its response is worth having. */
+/** Longer than the gateway's timeout (LONGEST_CALL), so that the gateway's error response is received. */
 const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
-/** Failures that occur before anything is sent. */
+/** Connection failures that occur before the request is sent. */
 const NOTHING_SENT = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
 
 export interface IngestCall {
   readonly pair: string;
   readonly intervals: readonly string[];
-  /** Batches of 500 candles backwards in time, for each interval; of funding rates, 1,000 each. */
+  /** Maximum number of batches, going back in time. A batch is 500 candles per interval, or 1,000 funding rates. */
   readonly maxBatches: number;
 }
 
 export type IngestResult =
-  /** Done. `pair` is the name under which the app wrote it; `rows` counts what it wrote, new or again. */
+  /**
+   * Ingestion finished. `pair` is the name that the app stored it under; `rows` counts rows written, including
+   * rewritten ones.
+   */
   | { readonly outcome: "ingested"; readonly pair: string; readonly rows: number }
-  /** Another ingest has the app's lock: nothing was done. */
+  /** Nothing was done, because another ingestion holds the app's lock. */
   | { readonly outcome: "skipped" }
-  /** The app does not take such a call: nothing was done. */
+  /** Nothing was done, because the app rejected the request. */
   | { readonly outcome: "refused"; readonly status: number; readonly reason: string }
-  /** Whether it runs, ran or never began is not known from here. */
+  /** The outcome is unknown: ingestion may be running, finished or never started. */
   | { readonly outcome: "lost"; readonly reason: string };
 
 export interface AppApi {
-  /** For messages. */
+  /** The API's address, for messages. */
   readonly address: string;
-  /** @throws Error when nobody was asked: nothing was done */
+  /** Ingests market data for one pair. @throws Error when the request could not be sent, so nothing was ingested */
   ingest(call: IngestCall, signal?: AbortSignal): Promise<IngestResult>;
 }
 
 const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 
 /**
- * @param token API_TOKEN of the app; an app without one takes every call
- * @param side to which a gateway at the address routes the call. @default the side that has the traffic
+ * Creates a client for the app's ingestion endpoint.
+ * @param token the app's API_TOKEN; an app without one accepts every request
+ * @param side the side that a gateway at `address` should route to. @default the side that has the traffic
  */
 export function appApi(address: string, token: string | undefined, side?: Side): AppApi {
   return {
@@ -93,7 +98,7 @@ function parseResult({ status, text }: HttpResponse): IngestResult {
     return { outcome: "ingested", pair: summary.pair, rows };
   }
   const reason = parseReason(text);
-  // 408 and 429 may come from something on the way, after the call was passed on.
+  // 408 and 429 may come from a proxy that has already forwarded the request.
   if (status >= 400 && status < 500 && status !== 408 && status !== 429) return { outcome: "refused", status, reason };
   return { outcome: "lost", reason: `it answered ${status}${reason ? `: ${reason}` : ""}` };
 }

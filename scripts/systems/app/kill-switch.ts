@@ -30,20 +30,29 @@ export interface KillSwitchReading extends KillSwitch {
 
 export type KillSwitchAction =
   | { readonly kind: "read" }
-  /** A switch that stays on for another reason keeps that reason, unless `overwrite` is set. */
+  /**
+   * Turns the kill switch on. If it is already held on for another reason, that reason is kept unless `overwrite` is
+   * set.
+   */
   | { readonly kind: "enable"; readonly halt: Halt; readonly overwrite: boolean }
-  /** Only if a halt set it. */
+  /** Turns the kill switch off, but only if a trading halt turned it on. */
   | { readonly kind: "clear" };
 
-/** @returns the stored state after the action @throws NoConfiguration, or Error if that state is unknown */
+/**
+ * Applies an action to the kill switch. @returns the stored state after the action @throws NoConfiguration, or Error if
+ * that state is unknown
+ */
 export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchReading>;
 
 /** The app has never stored a configuration in this database. Its default is a disabled agent in paper mode. */
 export class NoConfiguration extends Error {}
 
-/** Bun gives up on the exchange after five minutes. An older "placed" trade was left by an API that crashed. */
+/**
+ * Maximum age of a pending order: Bun's request to the exchange times out after five minutes. An older "placed" trade
+ * was left by an API that crashed.
+ */
 const ORDER_LIFETIME = Duration.minutes(5);
-/** The app reads its configuration within 4 s. */
+/** The response timeout exceeds the 4 s that the app may take to read its configuration. */
 const TIMEOUTS = { connectTimeout: Duration.seconds(3), responseTimeout: Duration.seconds(6) };
 
 const tradesSchema = z.object({ data: z.array(z.object({ created_at: z.string() })) });
@@ -53,7 +62,10 @@ const readingSchema = z.object({
   pendingAges: z.array(z.number()),
 });
 
-/** @param side the side that must have answered, if `address` is a gateway. @default any */
+/**
+ * Creates a kill switch client that uses the app's API. @param side the side that must respond, if `address` is a
+ * gateway. @default any
+ */
 export function apiKillSwitch(
   address: string,
   token: () => Promise<string | undefined>,
@@ -67,7 +79,8 @@ export function apiKillSwitch(
       if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
       return result;
     };
-    // The switch's own GET answers "off" when the database fails. This route's fallback has a recognizable id.
+    // Read the agent configuration, whose fallback has a recognizable ID. The kill switch's GET route returns "off"
+    // when the database fails.
     const read = async (): Promise<KillSwitch> => {
       const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
       if (config.id === FALLBACK_CONFIG) throw new Error(`the API at ${address} cannot read its database`);
@@ -79,13 +92,16 @@ export function apiKillSwitch(
     if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
     const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
-    // Last, because the list is also empty when the database fails.
+    // Read the switch last to detect a database failure, which also yields an empty list of trades.
     const after = await read();
     return { ...after, pendingAges: ages.filter((age) => age < ORDER_LIFETIME.seconds) };
   };
 }
 
-/** Never creates a configuration: the data move requires the platform's database to be empty. */
+/**
+ * Creates a kill switch client that uses the app's database. It never inserts a configuration, because the data move
+ * requires the platform's database to be empty.
+ */
 export function sqlKillSwitch(open: (signal: AbortSignal) => SqlDatabase): KillSwitchClient {
   return async (action, signal) => {
     const database = open(signal);
@@ -95,7 +111,10 @@ export function sqlKillSwitch(open: (signal: AbortSignal) => SqlDatabase): KillS
   };
 }
 
-/** One script, because each SSH connection takes up to a second. The app uses the newest row. */
+/**
+ * Returns a psql script that applies the action to the newest configuration row, which the app uses, and reads it back.
+ * It is one script because each SSH connection takes up to a second.
+ */
 function killSwitchSql(action: KillSwitchAction): string {
   const newest = "FROM agent_configurations ORDER BY updated_at DESC LIMIT 1";
   const update = (values: string, condition: string): string =>
@@ -121,6 +140,9 @@ SELECT json_build_object('enabled', kill_switch, 'reason', kill_switch_reason, '
 \\endif`;
 }
 
-/** Hex, because the text passes through a shell's here-document and psql's own parser. */
+/**
+ * Returns a SQL expression for a string, hex-encoded so that it passes safely through a here-document and psql's
+ * parser.
+ */
 const textValue = (text: string): string =>
   `convert_from(decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;

@@ -18,7 +18,7 @@ export interface MemoryLimit {
   readonly key: (typeof APP_NEEDS)[number]["key"];
   readonly neededMib: number;
   readonly currentMib: number;
-  /** As close to `neededMib` as the nodes allow, and never below `currentMib`. */
+  /** The limit that fits: as close to `neededMib` as the nodes allow, and never below `currentMib`. */
   readonly fittedMib: number;
 }
 
@@ -29,8 +29,9 @@ export interface MemoryPlan {
 }
 
 /**
- * Limits fit if each node can run one replica of every app service at its limit, beside the other jobs' reservations.
- * @param totalsMib memory of each of `env.nodes`, in their order
+ * Raises the app's memory limits as far as the nodes allow. Limits fit if each node can run one replica of every app
+ * service at its limit, in addition to the other jobs' reservations.
+ * @param totalsMib total memory of each of `env.nodes`, in the same order
  */
 export function planMemory({ nodes, resources, dataPlane }: Environment, totalsMib: readonly number[]): MemoryPlan {
   const current = APP_NEEDS.map((need) => {
@@ -59,7 +60,7 @@ export function planMemory({ nodes, resources, dataPlane }: Environment, totalsM
   return { limits, smallNodes };
 }
 
-/** As the environment file writes a size. */
+/** Formats a size in the environment file's syntax, such as "4GiB" or "512MiB". */
 export function formatMib(mib: number): string {
   return mib % GIB === 0 ? `${mib / GIB}GiB` : `${mib}MiB`;
 }

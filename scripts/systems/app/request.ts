@@ -7,7 +7,7 @@ import type { Side } from "../sides";
 export const FRONTEND_PROXY = "/api/backend";
 
 interface AppRequest extends Omit<RequestOptions, "body"> {
-  /** API_TOKEN. @default none */
+  /** The app's API_TOKEN, sent as a Bearer token. @default none */
   readonly token?: string;
   /** Makes the gateway route a read or a backfill to this side. @default the side that has the traffic */
   readonly side?: Side;

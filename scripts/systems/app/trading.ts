@@ -9,7 +9,7 @@ import { parseJson } from "../../command/json";
 
 import { requestApp } from "./request";
 
-/** The app reads its store within OPS_READ_TIMEOUT_MS, 4 s. */
+/** Well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its store. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** The states of a trade whose order may still change at the exchange. */
 const OPEN = ["placed", "partial"] as const;
@@ -29,8 +29,9 @@ const tradesSchema = z.object({
 });
 
 /**
- * @param address without a slash at its end
- * @param token API_TOKEN, undefined where the app has none; requested once it is needed
+ * Creates a client for the legacy API.
+ * @param address base URL without a trailing slash
+ * @param token returns API_TOKEN, or undefined if the app has none; called only when needed
  */
 export function legacyApi(address: string, token: () => Promise<string | undefined>, signal?: AbortSignal): LegacyApi {
   const send = async (
@@ -91,7 +92,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
           `${what} was set ${enabled ? "on" : "off"}, but the API reports that it is ${now.enabled ? "on" : "off"}; see its log (backend-api.log), then retry`,
         );
     },
-    // Asks the exchange for every open execution, one after the other.
+    // Needs a long timeout: the app queries the exchange for each open execution sequentially.
     reconcile: async () =>
       parseResponse(
         await send("POST", "/ops/trading/reconcile", { responseTimeout: LONGEST_CALL }),
@@ -127,23 +128,29 @@ export interface OpenTrade {
   readonly mode: string;
 }
 
-/** The app cannot read its kill switch: its store of agents fails, or is not configured. Then it cannot trade either. */
+/** The app cannot read its kill switch, and therefore cannot trade: its agent store is failing or not configured. */
 export class TradingImpossible extends Error {
   override readonly name = "TradingImpossible";
 }
 
 /** The app's API on the legacy host. */
 export interface LegacyApi {
-  /** @throws Error when it does not answer, or answers that it is ill */
+  /** Checks the API's /health endpoint. @throws Error when the API is unreachable or unhealthy */
   healthy(): Promise<void>;
-  /** @throws TradingImpossible */
+  /** Returns the IDs of the trading agents. @throws TradingImpossible */
   agents(): Promise<readonly string[]>;
-  /** The switch as it is stored. The app's GET of the switch answers "off" when its store fails; this does not. @throws TradingImpossible */
+  /**
+   * Returns the stored kill switch. Unlike the app's GET route for it, does not report "off" when the store fails.
+   * @throws TradingImpossible
+   */
   killSwitch(): Promise<KillSwitch>;
-  /** @throws Error unless the answer says that it is so now */
+  /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */
   setKillSwitch(agent: string, to: KillSwitch): Promise<void>;
-  /** Asks the exchange about every order that is not settled. @returns how many there were, and how many could not be asked */
+  /**
+   * Has the app query the exchange for every unsettled order. @returns how many were checked, and how many queries
+   * failed
+   */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
-  /** For messages: the app answers "none" when its store fails. */
+  /** Returns the open trades. Use only for messages: the app returns an empty list when its store fails. */
   openTrades(): Promise<readonly OpenTrade[]>;
 }

@@ -14,14 +14,17 @@ import {
 
 export interface ConsulServer {
   readonly name: string;
-  /** Without its port. */
+  /** The server's address, without the port. */
   readonly address: string;
   readonly version: string;
-  /** And a voter. A server that has just joined is healthy for ten seconds before it counts for the quorum. */
+  /**
+   * Whether the server is both healthy and a voter. A new server becomes a voter only after it has been healthy for ten
+   * seconds.
+   */
   readonly healthy: boolean;
 }
 
-/** What a token may do; the secret id is never passed on. */
+/** Metadata of a Consul ACL token, without its secret ID. */
 export interface ConsulToken {
   readonly description: string;
   readonly policies: readonly string[];
@@ -53,26 +56,26 @@ const checksSchema = z.array(z.object({ ServiceID: z.string() }));
 
 export const consulCurlHint = (address: string): string => `curl ${address}/v1/status/leader`;
 
-/** The allocation behind a service that Nomad registered; undefined for any other service. */
+/** Extracts the allocation ID from the ID of a service that Nomad registered; undefined for any other service. */
 export function parseAllocationId(serviceId: string): string | undefined {
   return /^_nomad-task-([0-9a-f-]{36})-/.exec(serviceId)?.[1];
 }
 
 export class ConsulClient {
-  /** @param token sent with every request that does not say `anonymous` */
+  /** @param token sent with every request except those marked `anonymous` */
   constructor(
     readonly address: string,
     private readonly transport: TransportOptions = {},
     private readonly token?: string,
   ) {}
 
-  /** Address of the leader, empty when there is none, with the server's clock. Needs no token. */
+  /** Returns the leader's address (empty if there is no leader) and the server's clock offset. Needs no token. */
   async leader(): Promise<{ readonly leader: string; readonly clock: ClockOffset | undefined }> {
     const response = requireOk(await this.get("/v1/status/leader"), "Consul's leader");
     return { leader: z.string().parse(json(response, "Consul's leader")), clock: response.clockOffset };
   }
 
-  /** Every datacenter that the servers know. Needs no token. */
+  /** Lists the known datacenters. Needs no token. */
   async datacenters(): Promise<string[]> {
     const what = "Consul's datacenters";
     return z.array(z.string()).parse(requireJson(await this.get("/v1/catalog/datacenters"), what));
@@ -94,7 +97,7 @@ export class ConsulClient {
     throw new UnexpectedResponse(status, `Consul's key ${key}`);
   }
 
-  /** The token that this client has; undefined when Consul does not know it. */
+  /** Looks up this client's token; undefined if Consul does not recognize it. */
   async ownToken(): Promise<ConsulToken | undefined> {
     const response = await this.get("/v1/acl/token/self");
     if (response.status === 403) return undefined;
@@ -133,7 +136,10 @@ export class ConsulClient {
     }));
   }
 
-  /** Whether autopilot removes a stopped server from a cluster of this size; undefined when the token lacks `operator:read`. */
+  /**
+   * Whether autopilot removes a stopped server from a cluster of this size; undefined when the token lacks
+   * `operator:read`.
+   */
   async removesStoppedServers(servers: number): Promise<boolean | undefined> {
     const response = await this.get("/v1/operator/autopilot/configuration");
     if (response.status === 403) return undefined;
@@ -143,7 +149,9 @@ export class ConsulClient {
     return CleanupDeadServers && MinQuorum < servers;
   }
 
-  /** Descriptions by name; undefined when the token lacks `acl:read`, or ACLs are off. */
+  /**
+   * Returns each auth method's description by name; undefined when the token lacks `acl:read`, or ACLs are disabled.
+   */
   async authMethods(): Promise<ReadonlyMap<string, string> | undefined> {
     const response = await this.get("/v1/acl/auth-methods");
     if (response.status === 401 || response.status === 403) return undefined;
@@ -164,7 +172,7 @@ export class ConsulClient {
     return new Set(checks.flatMap(({ ServiceID }) => parseAllocationId(ServiceID) ?? []));
   }
 
-  /** @returns the new token's secret ID */
+  /** Creates an ACL token with one policy. @returns the new token's secret ID */
   async createToken(description: string, policy: string): Promise<string> {
     const response = await this.send("PUT", "/v1/acl/token", {
       Description: description,

@@ -45,8 +45,8 @@ const healthSchema = z.array(
 
 export class ConsulCluster {
   /**
-   * @param addresses of one or more servers; each request goes to the first that responds
-   * @param token a function is called for each request
+   * @param addresses one or more servers; each request goes to the first that responds
+   * @param token the ACL token, or a function that is called for each request to get it
    */
   constructor(
     private readonly addresses: readonly string[],
@@ -54,7 +54,10 @@ export class ConsulCluster {
     private readonly transport: TransportOptions = {},
   ) {}
 
-  /** Undefined when there is no such key. @throws Error when the token may not read it, which Consul may answer like an absent key */
+  /**
+   * Reads a key; undefined if it does not exist. @throws Error when the token may not read it, even if Consul reports
+   * that as 404
+   */
   async read(key: string): Promise<ConsulEntry | undefined> {
     const response = await this.send("GET", `/v1/kv/${key}?consistent`);
     if (response.status === 403 || (response.status === 404 && isFiltered(response)))
@@ -91,7 +94,10 @@ export class ConsulCluster {
     return wasApplied(key, await this.send("PUT", `/v1/kv/${key}?cas=${index}`, value));
   }
 
-  /** Check-and-set. @param previous undefined: only where there is no such key. @returns false when it was changed since */
+  /**
+   * Writes a key with check-and-set. @param previous the entry as last read; undefined if the key must not exist
+   * @returns false if the key has changed since
+   */
   async write(key: string, value: string, previous: ConsulEntry | undefined): Promise<boolean> {
     return this.checkWrite(key, await this.send("PUT", `/v1/kv/${key}?cas=${previous?.index ?? 0}`, value));
   }
@@ -101,7 +107,7 @@ export class ConsulCluster {
     return wasApplied(key, response);
   }
 
-  /** Check-and-set. @returns false when it was changed since */
+  /** Deletes a key with check-and-set. @returns false if the key has changed since it was read */
   async remove(key: string, previous: ConsulEntry): Promise<boolean> {
     return this.checkWrite(key, await this.send("DELETE", `/v1/kv/${key}?cas=${previous.index}`));
   }
@@ -117,7 +123,7 @@ export class ConsulCluster {
     try {
       if (await this.write(key, value, previous)) return;
     } catch (error) {
-      // The write may have succeeded all the same: the key shows it.
+      // The write may have succeeded despite the error, so read the key back.
       failure = error;
     }
     const found = await this.read(key);
@@ -128,7 +134,10 @@ export class ConsulCluster {
     );
   }
 
-  /** @param what names the session in errors. @returns "hidden" when the token may not read it */
+  /**
+   * Reads a session. @param what names the session in errors @returns "gone" if it does not exist, "hidden" if the
+   * token may not read it
+   */
   async session(id: string, what: string): Promise<z.output<typeof sessionSchema>[number] | "gone" | "hidden"> {
     const response = await this.send("GET", `/v1/session/info/${encodeURIComponent(id)}?consistent`);
     if (response.status === 403) return "hidden";
@@ -136,7 +145,7 @@ export class ConsulCluster {
     return session ?? (isFiltered(response) ? "hidden" : "gone");
   }
 
-  /** @param what names the list in errors */
+  /** Lists a service's instances with their health checks. @param what names the list in errors */
   async serviceInstances(name: string, what: string, { passing = false } = {}): Promise<z.output<typeof healthSchema>> {
     const response = await this.send("GET", `/v1/health/service/${name}?${passing ? "passing=true&" : ""}consistent`);
     return healthSchema.parse(requireJson(response, what));

@@ -1,4 +1,4 @@
-/** How the operator's machine reaches either side's Convex: its address, and its admin key on request. */
+/** Provides the address and admin key of the legacy or the platform's Convex, for use from the operator's machine. */
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { withoutCredentials } from "../credentials";
@@ -11,25 +11,28 @@ import type { Side } from "../sides";
 import { instanceOfAdminKey } from "./admin-key";
 import { adminKeyStore } from "./admin-key-store";
 
-/** Variable with the legacy side's key, for a host where no command prints it. */
+/** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
 export const LEGACY_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
 
 export interface ConvexAccess {
   readonly side: Side;
-  /** Base address as this machine reaches it, without a slash at its end. */
+  /** Base URL as reached from this machine, without a trailing slash. */
   readonly address: string;
   /**
    * The admin key, cached after the first read. It can read and replace all data; never print it.
    * @throws Error that says which variable, secret or command is missing
    */
   adminKey(): Promise<string>;
-  /** Name of the instance: the environment's for nomad, the one that the key names for legacy. */
+  /** Returns the Convex instance name: from the environment for the Nomad side, or from the admin key for legacy. */
   instanceName(): Promise<string>;
-  /** Where its log is read. @default "its log" */
+  /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
 }
 
-/** @throws Error when the lab is not up, or does not publish Convex's port */
+/**
+ * Returns the address and admin key accessors for a side's Convex. @throws Error when the lab is not up, or does not
+ * publish Convex's port
+ */
 export function convexAccess(connection: Connection, side: Side): ConvexAccess {
   const cached = memoize(
     side === "legacy" ? () => readLegacyKey(connection) : async () => (await adminKeyStore(connection).read()).key,
@@ -44,7 +47,10 @@ export function convexAccess(connection: Connection, side: Side): ConvexAccess {
   };
 }
 
-/** Where a side's Convex is reached from the operator's machine. @throws Error when a lab does not publish it */
+/**
+ * Returns the URL of a side's Convex as reached from the operator's machine. @throws Error when a lab does not publish
+ * its port
+ */
 export function convexAddress({ env, urls }: Connection, side: Side): string {
   const { dataPlane, legacy, nodes, ports } = env;
   const node = nodes.find(({ name }) => name === dataPlane.node)!;
@@ -95,7 +101,7 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   const lines = await runScript(machine(LEGACY), asLoginUser(checkout, convexAdminKey), {
     variables: withoutCredentials(variables),
   });
-  // The real script prints a heading before the key.
+  // Convex's generate_admin_key.sh prints a heading before the key.
   const key = lines.map((line) => line.trim()).findLast((line) => instanceOfAdminKey(line) !== undefined);
   if (!key)
     throw new Error(
@@ -105,6 +111,6 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   return key;
 }
 
-/** Runs a command of the checkout as the login user, with the PATH of that user's login shell. */
+/** Returns a script that runs a command in the checkout as the login user, with the PATH of that user's login shell. */
 export const asLoginUser = (checkout: string, command: string): string =>
   inCheckout(checkout, `${LOGIN_ENVIRONMENT}\n${loginCommand(command)}`);

@@ -1,4 +1,4 @@
-/** The Nomad side's admin key: made from the instance secret in the secret store, and kept there beside it. */
+/** Derives the Nomad side's Convex admin key from the instance secret, and keeps it in the secret store. */
 import { ProblemError } from "../../../contracts/problem";
 import type { Connection } from "../connection";
 import { SecretDenied, secretLocation, secretStoreName, secretTokenVariable, type SecretStore } from "../secret-store";
@@ -8,17 +8,17 @@ const SECRET_PATH = "data/convex";
 const KEY_PATH = "data/convex-admin";
 const KEY_FIELD = "CONVEX_ADMIN_KEY";
 
-/** Reads the Nomad side's key, says where it came from, and stores it. */
+/** Reads and stores the Nomad side's Convex admin key. */
 export interface AdminKeyStore {
-  /** Computed from the secret, unless the stored key was made from the same secret. */
+  /** Returns the stored key if it matches the current instance secret, otherwise a newly derived key. */
   read(): Promise<{ readonly key: string; readonly stored: boolean; readonly issued: Date | undefined }>;
   /** Writes the key, and keeps the other fields at its path. */
   store(key: string): Promise<void>;
-  /** Its path in the secret store, for messages. */
+  /** The key's path in the secret store, for messages. */
   readonly path: string;
 }
 
-/** @throws MissingCredential */
+/** Opens the admin key's entry in the environment's secret store. @throws MissingCredential */
 export function adminKeyStore(connection: Connection): AdminKeyStore {
   const { env } = connection;
   const [secretPath, keyPath] = [secretLocation(env, SECRET_PATH), secretLocation(env, KEY_PATH)];
@@ -32,7 +32,7 @@ export function adminKeyStore(connection: Connection): AdminKeyStore {
         readField(secrets, KEY_PATH, KEY_FIELD),
       ]);
       if (secretText === DENIED || secretText === undefined) {
-        // A token that may read only the key uses it unchecked.
+        // Without access to the instance secret, use the stored key unverified.
         if (typeof storedKey === "string") return { key: storedKey, stored: true, issued: undefined };
         throw new ProblemError(
           secretText === DENIED ? "secret-denied" : "no-secret",

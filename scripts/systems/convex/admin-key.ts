@@ -1,8 +1,7 @@
 /**
- * Admin keys of a self-hosted Convex: `<instance>|<hex>`, computed from its
- * name and secret alone, as the backend's own generate_admin_key does
- * (get-convex/convex-backend, crates/keybroker). A key is as good as the
- * secret: it reads and replaces everything.
+ * Derives admin keys (`<instance>|<hex>`) for a self-hosted Convex from its instance name and secret, as the backend's
+ * generate_admin_key does (get-convex/convex-backend, crates/keybroker). A key is as sensitive as the secret: it can
+ * read and replace all data.
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { gcmsiv } from "@noble/ciphers/aes";
@@ -15,11 +14,11 @@ const TAG_LENGTH = 16;
 /** The contents of a decrypted admin key. */
 export interface AdminKeyIdentity {
   readonly instance: string;
-  /** When it was made. */
+  /** When the key was issued. */
   readonly issued: Date;
 }
 
-/** NIST SP 800-108 in counter mode; of one round of HMAC-SHA256 the first 16 bytes are AES's key. */
+/** Derives the AES key with NIST SP 800-108 in counter mode: the first 16 bytes of one HMAC-SHA256 round. */
 function sealingKey(secret: Buffer): Uint8Array {
   return createHmac("sha256", secret)
     .update(Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from("admin key")]))
@@ -36,7 +35,7 @@ function varint(value: number): number[] {
   }
 }
 
-/** @throws Error when the text is not 32 bytes of hex; the text itself is not repeated */
+/** Decodes INSTANCE_SECRET. @throws Error, without quoting the text, when it is not 32 bytes of hex */
 export function parseInstanceSecret(text: string): Buffer {
   const secret = text.trim();
   if (!/^[0-9a-fA-F]{64}$/.test(secret))
@@ -48,10 +47,10 @@ export function parseInstanceSecret(text: string): Buffer {
 }
 
 /**
- * A key for an instance.
+ * Derives an admin key for a Convex instance.
  * @param secret INSTANCE_SECRET, 32 bytes
- * @param issued seconds since 1970, at least 1: Convex takes a time of zero for no identity
- * @param nonce 12 bytes, never twice with one secret
+ * @param issued seconds since the epoch, at least 1: Convex rejects a key whose issue time is zero
+ * @param nonce 12 bytes; must never be reused with the same secret
  */
 export function computeAdminKey(
   instance: string,
@@ -61,7 +60,7 @@ export function computeAdminKey(
 ): string {
   if (secret.length !== SECRET_LENGTH)
     throw new Error(`the instance secret has ${secret.length} bytes; Convex requires ${SECRET_LENGTH}`);
-  // convex_keys.proto, AdminKey: field 2 the time of issue, field 3 the member 0.
+  // Encode the AdminKey message of convex_keys.proto: field 2 is the issue time, field 3 the member ID (0).
   const plaintext = Uint8Array.from([0x10, ...varint(issued), 0x18, 0x00]);
   return `${instance}|${Buffer.concat([VERSION, nonce, gcmsiv(sealingKey(secret), nonce, VERSION).encrypt(plaintext)]).toString("hex")}`;
 }
@@ -78,12 +77,12 @@ export function decryptAdminKey(key: string, secret: Buffer): AdminKeyIdentity |
   } catch {
     return undefined;
   }
-  // A key without it is none; the release made such keys, which no backend accepts.
+  // A key without an issue time is invalid. An earlier release generated such keys, which no backend accepts.
   const issued = parseVarintFields(plaintext).get(2);
   return issued ? { instance, issued: new Date(Number(issued) * 1_000) } : undefined;
 }
 
-/** The numbers of a protobuf message by their field; other fields are left out. */
+/** Returns a protobuf message's varint values by field number. Other field types are skipped. */
 function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
   const fields = new Map<number, bigint>();
   let at = 0;
@@ -105,7 +104,7 @@ function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
   return fields;
 }
 
-/** The instance that a key names; undefined when the text has not the form of a key. */
+/** Returns the instance name in an admin key; undefined if the text is not in the key format. */
 export function instanceOfAdminKey(key: string): string | undefined {
   return split(key)?.instance;
 }

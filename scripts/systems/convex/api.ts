@@ -1,4 +1,4 @@
-/** Convex's HTTP API: queries, mutations and the admin's calls, with bounds, retries and errors that say what to do. */
+/** Client for Convex's HTTP API: queries, mutations and admin calls, with timeouts, retries and actionable errors. */
 import { setTimeout as wait } from "node:timers/promises";
 import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { z } from "zod";
@@ -8,14 +8,14 @@ import type { ConvexAccess } from "./access";
 import { callFunction, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
 
-/** Reading a page of 5 MB, or counting a table right after a boot, takes the backend seconds. */
+/** The backend takes seconds to read a 5 MB page, or to count a table right after it starts. */
 const RESPONSE_TIMEOUT = Duration.minutes(1);
-/** A part of an upload, over a slow line. */
+/** Long enough to upload one snapshot part over a slow connection. */
 const PART_TIMEOUT = Duration.minutes(10);
 /** A backend restarts within this time; a longer outage needs an operator. */
 const QUERY_RETRY_TIMEOUT = Duration.seconds(30);
 const RETRY_INTERVAL = Duration.seconds(1);
-/** A failed function: the backend's own status. */
+/** HTTP status that Convex returns when a function fails. */
 const FUNCTION_FAILED = 560;
 const MAX_ERROR_LENGTH = 300;
 
@@ -41,7 +41,7 @@ export interface ApiOptions {
   readonly signal?: AbortSignal;
   /** How long a query is retried while the backend is unavailable. @default 30 s */
   readonly retryTimeout?: Duration;
-  /** Between two attempts. @default 1 s */
+  /** Delay between retries. @default 1 s */
   readonly retryEvery?: Duration;
   /** How long to wait for table counts after the backend starts. @default 3 min */
   readonly summariesTimeout?: Duration;
@@ -60,7 +60,7 @@ export class ConvexApi {
     protected readonly options: ApiOptions = {},
   ) {}
 
-  /** Any call of the admin API: a small JSON, or a part of an upload. @throws ConvexFailure unless it was done */
+  /** Posts JSON or an upload part to the admin API. @throws ConvexFailure unless the status is 200 */
   async admin(
     path: string,
     body: Uint8Array<ArrayBuffer> | Readonly<Record<string, unknown>> | undefined,
@@ -160,7 +160,7 @@ export class ConvexApi {
     return redacted.trim().slice(0, MAX_ERROR_LENGTH) || "(nothing)";
   }
 
-  /** @throws AbortError when the signal is or gets aborted */
+  /** Waits for one retry interval. @throws AbortError when the signal is aborted */
   async pause(): Promise<void> {
     await wait((this.options.retryEvery ?? RETRY_INTERVAL).milliseconds, undefined, { signal: this.options.signal });
   }

@@ -1,4 +1,7 @@
-/** The real `convex` CLI as a child process: what it prints is relayed line by line, and its secrets travel by environment and standard input. */
+/**
+ * Runs the `convex` CLI as a child process and relays its output line by line. Secrets are passed through the
+ * environment and standard input.
+ */
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { chmod, cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
@@ -7,10 +10,13 @@ import { join, resolve } from "node:path";
 import type { Variables } from "../../command/io";
 import type { ConvexAccess } from "./access";
 
-/** The version that every fact about its protocol was read from and tried with (package.json pins it). */
+/** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 export const CLI_VERSION = "1.48.0";
 const PACKAGE = "node_modules/convex";
-/** What the CLI may know of this machine: no credential, no CONVEX_DEPLOYMENT (which crashes it), no hint that a program runs it. */
+/**
+ * The only environment variables passed to the CLI. Excludes credentials, CONVEX_DEPLOYMENT (which crashes it), and
+ * variables that reveal an automated caller.
+ */
 const INHERITED_VARIABLES = [
   "PATH",
   "TMPDIR",
@@ -24,15 +30,15 @@ const INHERITED_VARIABLES = [
   "https_proxy",
   "no_proxy",
 ] as const;
-/** Enough of what it prints to say why it failed. */
+/** Number of recent output lines kept to explain a failure. */
 const KEPT_LINES = 20;
-/** After SIGTERM it gets this long, ms: it has nothing to tidy up. */
+/** Delay between SIGTERM and SIGKILL. Short, because the CLI has nothing to clean up. */
 const KILL_TIMEOUT_MS = 5_000;
 
 export interface CliDependencies {
   readonly variables: Variables;
   readonly signal?: AbortSignal;
-  /** Sees each line that the CLI prints, without the admin key. */
+  /** Receives each line that the CLI prints, with the admin key redacted. */
   readonly onLine?: (line: string) => void;
   /** Folder of the installed package. @default node_modules/convex */
   readonly packageFolder?: string;
@@ -50,17 +56,17 @@ export class CliFailure extends Error {
 }
 
 export interface ConvexCli {
-  /** `convex export`. @param path of a zip file that does not exist yet */
+  /** Runs `convex export`. @param path a zip file that does not exist yet */
   exportSnapshot(path: string, options: { readonly includeFiles: boolean }): Promise<void>;
-  /** `convex import --replace-all -y`: tables that the snapshot does not have are deleted. */
+  /** Runs `convex import --replace-all -y`, which deletes tables that are not in the snapshot. */
   importSnapshot(path: string): Promise<void>;
-  /** `convex deploy` of functions and schema. @param folder the app's checkout; nothing is written in it */
+  /** Deploys functions and schema with `convex deploy`. @param folder the app's checkout, which is not modified */
   deploy(folder: string): Promise<void>;
-  /** The deployment's environment variables: `convex env list`, and their values. */
+  /** Returns the deployment's environment variables with their values. */
   environment(): Promise<Readonly<Record<string, string>>>;
-  /** `convex env set --force`: sets these, and leaves all others alone. */
+  /** Sets the given variables with `convex env set --force`, leaving all others unchanged. */
   setEnvironment(values: Readonly<Record<string, string>>): Promise<void>;
-  /** `convex env remove`; none of that name is no error. */
+  /** Runs `convex env remove`. A missing variable is not an error. */
   removeEnvironment(name: string): Promise<void>;
 }
 
@@ -92,13 +98,14 @@ export function convexCli(access: ConvexAccess, io: CliDependencies): ConvexCli 
           .map((line) => line.trim())
           .filter((line) => /^[A-Za-z_][A-Za-z0-9_]*$/.test(line));
         const values: Record<string, string> = {};
-        // One by one: the list's own quoting of values with line ends would have to be undone. The CLI ends a value with one line end.
+        // Get each value separately, because `env list` quotes multi-line values. The CLI appends one newline to each.
         for (const name of names) values[name] = (await run(["env", "get", name], project)).replace(/\n$/, "");
         return values;
       }),
     setEnvironment: (values) =>
       inProject(io, async (project) => {
-        // By standard input, of which the CLI drops the last line end: an argument would be seen in the list of processes.
+        // Pass the value on standard input, since an argument would show in the process list. The CLI strips one
+        // trailing newline.
         for (const [name, value] of Object.entries(values))
           await run(["env", "set", "--force", name], project, `${value}\n`);
       }),
@@ -110,7 +117,10 @@ interface Project {
   readonly folder: string;
 }
 
-/** The CLI insists on a package.json that lists convex; a folder of its own keeps .env files of the operator's folder out of it. */
+/**
+ * Runs `work` in a temporary project folder. The CLI requires a package.json that lists convex, and must not load the
+ * operator's .env files.
+ */
 async function inProject<T>(
   { packageFolder = PACKAGE }: CliDependencies,
   work: (project: Project) => Promise<T>,
@@ -137,7 +147,10 @@ async function inProject<T>(
   }
 }
 
-/** A deploy writes generated code beside the functions: into a copy, so a pinned checkout stays clean. */
+/**
+ * Copies the app's Convex functions into the temporary project. A deploy writes generated code next to them, and the
+ * pinned checkout must stay clean.
+ */
 async function copyFunctions(source: string, { folder }: Project): Promise<void> {
   const settings = join(source, "convex.json");
   const functions = existsSync(settings)
@@ -153,13 +166,13 @@ async function copyFunctions(source: string, { folder }: Project): Promise<void>
   if (existsSync(settings)) await cp(settings, join(folder, "convex.json"));
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
-  // What else the functions import comes from the app's own packages.
+  // Resolve the functions' other imports from the app's node_modules.
   for (const name of await readdir(modules))
     if (name !== "convex" && !name.startsWith("."))
       await symlink(resolve(modules, name), join(folder, "node_modules", name));
 }
 
-/** @returns standard output */
+/** Runs the Convex CLI and returns its standard output. */
 async function runCli(
   access: ConvexAccess,
   args: readonly string[],
@@ -203,7 +216,7 @@ async function runCli(
       if (recentLines.length > KEPT_LINES) recentLines.shift();
       onLine(redacted);
     };
-    // Standard output is the response, which may be a secret: of it only the caller sees anything.
+    // Standard output may contain a secret, so return it to the caller without relaying it.
     child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
     eachLine(child.stderr, relay);
     child.stdin.on("error", () => undefined);
@@ -230,11 +243,14 @@ async function runCli(
   });
 }
 
-/** Frames of a stack, and an address of the cloud's dashboard, where a self-hosted backend shows nothing. */
+/**
+ * Output lines to suppress: stack frames, and links to the cloud dashboard, which shows nothing for a self-hosted
+ * backend.
+ */
 const NOISE = /^at \S|^throw err|^[{}^]+$|^\[Symbol|^Node\.js v|dashboard\.convex\.dev|cli\.bundle\.cjs:\d+$/;
 const ANSI = /\u001b\[[0-9;?]*[A-Za-z]/g;
 
-/** Lines without a terminal's colours; a spinner's carriage return ends a line too. */
+/** Calls `onLine` for each line of a stream, without ANSI escapes. A spinner's carriage return also ends a line. */
 function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void): void {
   let rest = "";
   stream.setEncoding("utf8");

@@ -1,4 +1,4 @@
-/** The request that calls a Convex function. */
+/** Calls a Convex function over HTTP. */
 import { request, type HttpResponse, type TransportOptions } from "../http";
 
 export type FunctionKind = "query" | "mutation" | "action";
@@ -11,7 +11,7 @@ interface CallOptions extends TransportOptions {
 
 export const functionUrl = (address: string, kind: FunctionKind): string => `${address}/api/${kind}`;
 
-/** Sends the call once. @param path of the function, such as "data:query" */
+/** Calls a Convex function without retrying. @param path the function's name, such as "data:query" */
 export function callFunction(
   address: string,
   kind: FunctionKind,

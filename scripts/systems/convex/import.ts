@@ -1,4 +1,7 @@
-/** Imports into a running Convex. A running import of this machine is followed to its end, and an interrupted upload resumes. */
+/**
+ * Imports a snapshot into a running Convex. Resumes an interrupted upload, and waits for an import that this machine
+ * started earlier.
+ */
 import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../command/progress";
@@ -12,46 +15,48 @@ import { UploadRecords, uploadSnapshot, type SnapshotFile, type UploadOptions } 
 const POLL_INTERVAL = Duration.ms(500);
 /** The backend updates its progress message with every batch. */
 const LOG_INTERVAL_MS = 5_000;
-/** In a row, of a minute each. A backend that indexes gigabytes can be too busy to respond. */
+/**
+ * Consecutive one-minute status timeouts to tolerate. A backend that is indexing gigabytes can be too busy to respond.
+ */
 const MAX_POLL_TIMEOUTS = 10;
 
 export interface TargetContents {
-  /** Tables with documents, by name. */
+  /** The non-empty tables, sorted by name. */
   readonly tables: readonly { readonly name: string; readonly documents: number }[];
-  /** Whether it has stored files; how many is not counted. */
+  /** Whether the target has any stored files. */
   readonly hasFiles: boolean;
 }
 
 export interface ImportOptions extends Omit<UploadOptions, "records"> {
-  /** Folder in which uploads are recorded, of one environment. */
+  /** Folder of the environment's upload records, which allow an upload to resume. */
   readonly recordFolder: string;
   /** Receives the backend's progress messages. */
   readonly log?: (line: string) => void;
-  /** @default 500 ms */
+  /** Delay between import status checks. @default 500 ms */
   readonly pollInterval?: Duration;
   /**
-   * Called before an unconfirmed import begins; throws to refuse it.
-   * Not called for a running import: its target is half replaced already.
+   * Called before an unconfirmed import begins; throw to refuse it. Not called for a running import, whose target is
+   * already partly replaced.
    */
   readonly mayReplace?: (contents: TargetContents) => void;
 }
 
 export interface ImportResult {
   readonly importId: string;
-  /** Documents, as the backend counts what it wrote. */
+  /** Number of documents written, as reported by the backend. */
   readonly written: number;
-  /** followed: the import was running, or over, when this command began. */
+  /** "followed" means that the import was already running or finished when this command began. */
   readonly how: "imported" | "followed";
-  /** Parts that an earlier run had uploaded. */
+  /** Number of parts that an earlier run had already uploaded. */
   readonly resumedParts: number;
 }
 
-/** The backend took the snapshot and could not import it. */
+/** The backend accepted the snapshot but failed to import it. */
 export class ImportFailed extends Error {
   override readonly name = "ImportFailed";
 }
 
-/** What a target has; empty tables of its schema do not count. */
+/** Returns the target's non-empty tables, and whether it has stored files. */
 export async function targetContents(instance: ConvexInstance): Promise<TargetContents> {
   const tables = [...(await instance.counts())]
     .filter(([, documents]) => documents > 0)
@@ -61,8 +66,8 @@ export async function targetContents(instance: ConvexInstance): Promise<TargetCo
 }
 
 /**
- * Replaces everything in the target by a snapshot. Safe to repeat after it was interrupted at any point.
- * @throws ImportFailed, or what `mayReplace` throws
+ * Replaces all data in the target with a snapshot. Safe to repeat after an interruption at any point.
+ * @throws ImportFailed, or any error from `mayReplace`
  */
 export async function importSnapshot(
   instance: ConvexInstance,
@@ -93,8 +98,8 @@ export async function importSnapshot(
 }
 
 /**
- * The same with the real CLI, which cannot resume an interrupted upload.
- * @throws CliFailure, or what `mayReplace` throws
+ * Imports a snapshot with the Convex CLI, which cannot resume an interrupted upload.
+ * @throws CliFailure, or any error from `mayReplace`
  */
 export async function importByCli(
   instance: ConvexInstance,
@@ -114,7 +119,7 @@ export async function importByCli(
   }
 }
 
-/** Two imports at once would each replace what the other wrote. */
+/** Throws if another import is in progress, because concurrent imports would overwrite each other's data. */
 async function requireNoOtherImport(instance: ConvexInstance, own: string | undefined): Promise<void> {
   const other = (await instance.imports()).find(({ id, state }) => state === "in_progress" && id !== own);
   if (other)
@@ -173,7 +178,10 @@ async function follow(
   }
 }
 
-/** The import continues on the backend, so giving up on one slow response would only prolong a trading halt. */
+/**
+ * Reads an import's status, retrying on timeouts. The import continues on the backend, so giving up after one slow
+ * response would only prolong a trading halt.
+ */
 async function pollStatus(
   instance: ConvexInstance,
   importId: string,
@@ -189,7 +197,10 @@ async function pollStatus(
     }
 }
 
-/** The backend may have taken a confirmation whose response was lost: the import's state shows that. */
+/**
+ * Confirms a pending import. On an error, checks the import's state: the confirmation may have succeeded although its
+ * response was lost.
+ */
 async function confirm(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
   try {
     await instance.admin("/api/perform_import", { importId: id });

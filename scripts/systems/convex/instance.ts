@@ -6,11 +6,14 @@ import { request } from "../http";
 import { ConvexApi, ConvexFailure, isTooLarge } from "./api";
 import type { Fields } from "./values";
 
-/** A backend that has just begun counts its tables first: a minute for millions of rows. */
+/**
+ * Time to wait for table counts. After starting, a backend first counts its tables, which takes a minute for millions
+ * of rows.
+ */
 const SUMMARIES_TIMEOUT = Duration.minutes(3);
 /** The backend reads at most 5 MB per page; an oversized page is retried with fewer rows. */
 const PAGE_ROWS = 1_000;
-/** For the next piece of a stored file, which the backend fetches from its object store. */
+/** Timeout for each chunk of a stored file, which the backend fetches from its object store. */
 const CHUNK_TIMEOUT = Duration.minutes(1);
 
 /** An import, as `_system/cli/queryImport` reports it. */
@@ -19,19 +22,19 @@ export interface ImportStatus {
   readonly state: "uploaded" | "waiting_for_confirmation" | "in_progress" | "completed" | "failed";
   /** The backend's message: the pending change, the progress, or the error. */
   readonly message: string | undefined;
-  /** Documents that it wrote, once it is completed. */
+  /** Number of documents written; set once the import has completed. */
   readonly written: number | undefined;
 }
 
 /** A row of `_storage`. */
 export interface StoredFile {
   readonly id: string;
-  /** Base64. */
+  /** SHA-256 of the content, in base64. */
   readonly sha256: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
   readonly contentType: string | undefined;
-  /** Part of the file's address, where the backend shows it. */
+  /** The ID in the file's download URL, if the backend exposes it. */
   readonly internalId: string | undefined;
 }
 
@@ -49,7 +52,7 @@ export class ConvexInstance extends ConvexApi {
     return response.text.trim();
   }
 
-  /** Names of the tables, sorted, without the system's own. A table of the schema is there before its first row. */
+  /** Returns the sorted table names, excluding system tables. Includes schema tables that have no rows yet. */
   async tables(): Promise<string[]> {
     const { page } = (await this.system("_system/cli/tables:default", {
       paginationOpts: { cursor: null, numItems: 10_000 },
@@ -57,7 +60,7 @@ export class ConvexInstance extends ConvexApi {
     return page.map(({ name }) => name).sort();
   }
 
-  /** Documents in a table. Waits while the backend has not counted its tables yet. */
+  /** Returns a table's document count, waiting if the backend has not counted its tables yet. */
   async count(table: string): Promise<number> {
     const deadline = Date.now() + (this.options.summariesTimeout ?? SUMMARIES_TIMEOUT).milliseconds;
     for (;;) {
@@ -77,7 +80,7 @@ export class ConvexInstance extends ConvexApi {
     }
   }
 
-  /** Documents by table, tables without any included. */
+  /** Returns the document count of every table, including empty ones. */
   async counts(): Promise<ReadonlyMap<string, number>> {
     const counts = new Map<string, number>();
     for (const table of await this.tables()) counts.set(table, await this.count(table));
@@ -85,9 +88,9 @@ export class ConvexInstance extends ConvexApi {
   }
 
   /**
-   * Documents of a table by their creation time, page by page.
+   * Yields a table's documents in order of creation time, fetching them page by page.
    * @param order @default "asc"
-   * @param pageRows for who wants only the first few. @default 1000
+   * @param pageRows page size; lower it to read only the first few. @default 1000
    */
   async *documents(table: string, order: "asc" | "desc" = "asc", pageRows = PAGE_ROWS): AsyncGenerator<Fields> {
     let cursor: string | null = null;
@@ -101,7 +104,7 @@ export class ConvexInstance extends ConvexApi {
           paginationOpts: { cursor, numItems },
         })) as unknown as typeof response;
       } catch (error) {
-        // Rows with artefacts in them are large.
+        // Rows that contain artifacts are large, so retry an oversized page with fewer rows.
         if (!isTooLarge(error) || numItems === 1) throw error;
         numItems = Math.max(1, Math.floor(numItems / 4));
         continue;
@@ -112,7 +115,7 @@ export class ConvexInstance extends ConvexApi {
     }
   }
 
-  /** The stored files' rows. */
+  /** Yields the metadata of each stored file. */
   async *files(): AsyncGenerator<StoredFile> {
     const text = (value: Value | undefined): string | undefined => (typeof value === "string" ? value : undefined);
     for await (const row of this.documents("_storage")) {
@@ -126,13 +129,13 @@ export class ConvexInstance extends ConvexApi {
     }
   }
 
-  /** Imports that the backend knows, newest first where it sorts them. */
+  /** Lists the backend's imports, newest first if the backend sorts them. */
   async imports(): Promise<ImportStatus[]> {
     const list = (await this.system("_system/cli/queryImport:list", {})) as unknown as readonly Fields[];
     return list.map(importStatus);
   }
 
-  /** One import; undefined when the backend does not know it. */
+  /** Returns an import's status; undefined if the ID is unknown. */
   async importStatus(importId: string): Promise<ImportStatus | undefined> {
     const found = (await this.system("_system/cli/queryImport:default", { importId })) as Fields | null;
     return found === null ? undefined : importStatus(found);
@@ -145,8 +148,8 @@ export class ConvexInstance extends ConvexApi {
   }
 
   /**
-   * Fetches a stored file and hashes it, without keeping it.
-   * @param internalId of its address, /api/storage/<internalId>
+   * Streams a stored file to compute its hash and size, without saving it.
+   * @param internalId the ID in its URL, /api/storage/<internalId>
    * @returns undefined when there is no such file
    */
   async hashFile(internalId: string): Promise<{ readonly sha256: string; readonly size: number } | undefined> {

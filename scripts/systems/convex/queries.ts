@@ -5,7 +5,7 @@ import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
 import { callFunction } from "./functions";
 
-/** A query that reads its limit of rows takes seconds; one that takes longer hangs. */
+/** Even a query that reads the maximum number of rows takes only seconds, so one that exceeds this timeout is hung. */
 const RESPONSE_TIMEOUT = Duration.seconds(60);
 const ATTEMPTS = 3;
 /** A restart of Convex takes a few seconds. */
@@ -16,7 +16,7 @@ const responseSchema = z.discriminatedUnion("status", [
   z.object({ status: z.literal("error"), errorMessage: z.string().optional() }),
 ]);
 
-/** Convex answered, and the function failed or is not there. */
+/** Convex responded that the query function failed or does not exist. */
 export class QueryFailed extends Error {
   constructor(
     readonly path: string,
@@ -31,9 +31,12 @@ export class QueryFailed extends Error {
 
 export interface ConvexCalls {
   readonly address: string;
-  /** @throws QueryFailed, Unreachable or UnexpectedResponse */
+  /** Runs a query, retrying transient failures. @throws QueryFailed, Unreachable or UnexpectedResponse */
   query(path: string, args: object, options?: { readonly adminKey?: string }): Promise<unknown>;
-  /** Milliseconds by which the clock over there is ahead of this machine's, as far as whole seconds tell; 0 when they do not. */
+  /**
+   * Returns how many milliseconds the Convex server's clock is ahead of this machine's; 0 if the offset is within the
+   * uncertainty of the whole-second Date header.
+   */
   clockAhead(): Promise<number>;
 }
 
@@ -78,7 +81,7 @@ function isTransient(error: unknown): boolean {
   );
 }
 
-/** A stack trace of the app's function follows after the first line. */
+/** Returns the first line of an error message, dropping the stack trace that follows. */
 function firstLine(text = "no reason given"): string {
   return text.split("\n")[0].slice(0, 300);
 }

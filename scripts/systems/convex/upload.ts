@@ -11,18 +11,21 @@ import { silentProgress, type Progress } from "../../command/progress";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance } from "./instance";
 
-/** The backend takes no smaller part but the last, and fewer than 10,000 of them (get-convex/convex-backend, npm-packages/convex convexImport.ts). */
+/**
+ * The backend's minimum part size, except for the last part. It also requires fewer than 10,000 parts
+ * (get-convex/convex-backend, npm-packages/convex convexImport.ts).
+ */
 const PART_BYTES = 5 * 2 ** 20;
 const MAX_PARTS = 9_999;
-/** A connection that breaks is tried again; a backend that restarts is back within this time. */
+/** How long to retry a part after a connection failure; long enough for a backend restart. */
 const PART_RETRY_TIMEOUT = Duration.minutes(1);
 const RETRY_INTERVAL = Duration.seconds(1);
 
-/** What is imported. */
+/** A snapshot file to import. */
 export interface SnapshotFile {
   readonly path: string;
   readonly bytes: number;
-  /** Hexadecimal. */
+  /** SHA-256 of the file, in hexadecimal. */
   readonly sha256: string;
 }
 
@@ -41,29 +44,29 @@ const lineSchema = z.discriminatedUnion("kind", [headSchema, partSchema, finishe
 
 type Head = z.infer<typeof headSchema>;
 
-/** What this machine knows of an upload that it began. */
+/** The locally saved progress of an upload. */
 export interface UploadRecord {
   readonly head: Head;
-  /** Tokens of the parts that the backend has, in their order. */
+  /** Tokens of the parts uploaded so far, in order. */
   readonly parts: readonly unknown[];
-  /** The import that came of it. */
+  /** ID of the resulting import, once the upload has finished. */
   readonly importId: string | undefined;
 }
 
 export class UploadRecords {
-  /** @param folder of one environment: .gvfx/<environment>/data/imports */
+  /** @param folder the environment's record folder, .gvfx/<environment>/data/imports */
   constructor(private readonly folder: string) {}
 
   private file(instance: string, { sha256 }: SnapshotFile): string {
     return join(this.folder, `${instance}-${sha256.slice(0, 16)}.jsonl`);
   }
 
-  /** Undefined when there is none, or it is of another backend, another file, or cannot be read. */
+  /** Reads an upload's record; undefined if it is missing, unreadable, or for a different backend or snapshot. */
   async read(instance: string, address: string, snapshot: SnapshotFile): Promise<UploadRecord | undefined> {
     const file = this.file(instance, snapshot);
     if (!existsSync(file)) return undefined;
     const lines = (await readFile(file, "utf8")).split("\n").flatMap((text) => {
-      // The last line may have been cut off; every other one is whole.
+      // Skip a line that does not parse. Only the last one can be truncated.
       try {
         return [lineSchema.parse(JSON.parse(text))];
       } catch {
@@ -104,18 +107,18 @@ export interface UploadOptions {
   readonly records: UploadRecords;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
-  /** Bytes. @default 5 MiB, or what keeps the parts under 10,000 */
+  /** Size of each part. @default 5 MiB, or larger if needed to stay under 10,000 parts */
   readonly partBytes?: number;
-  /** How long one part is tried. @default 1 min */
+  /** How long to retry one part. @default 1 min */
   readonly retryTimeout?: Duration;
-  /** Between two attempts. @default 1 s */
+  /** Delay between retries. @default 1 s */
   readonly retryEvery?: Duration;
 }
 
 /**
- * Uploads a snapshot, or the rest of it, and hands it over for an import by replaceAll.
- * Nothing is replaced yet: the import waits for its confirmation.
- * @returns the import, and how many parts were there already
+ * Uploads a snapshot, or its remaining parts, and creates a replaceAll import. No data is replaced until the import is
+ * confirmed.
+ * @returns the import's ID, and the number of parts that an earlier run had uploaded
  */
 export async function uploadSnapshot(
   instance: ConvexInstance,
@@ -166,7 +169,8 @@ export async function uploadSnapshot(
     return { importId, resumedParts: parts.length };
   } catch (error) {
     step.failed(signal?.aborted ? "interrupted" : "see below");
-    // The backend forgot the upload, or it was handed over and the response was lost: a new one begins from the first part.
+    // The backend no longer has the upload, or already finished it and the response was lost. Restart from the first
+    // part.
     if (known && error instanceof ConvexFailure && error.reason === "refused") {
       await records.remove(name, snapshot);
       return uploadSnapshot(instance, snapshot, options);
@@ -199,7 +203,7 @@ async function begin(
   return head;
 }
 
-/** A part that arrives twice counts once. */
+/** Retries a part upload on transient failures. This is safe, because the backend counts a duplicate part once. */
 async function withRetries<T>(
   work: () => Promise<T>,
   { retryTimeout: patience = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,

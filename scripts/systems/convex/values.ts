@@ -1,22 +1,24 @@
 /**
- * Convex values as an export writes them, and as the API encodes them, read
- * into one form in which they can be compared: an int64 is a bigint, a float
- * a number, bytes an ArrayBuffer. JSON.parse alone would make 1 of 1.0.
+ * Parses Convex values from exports and from the API into one comparable form: int64 as bigint, float as number, and
+ * bytes as ArrayBuffer. JSON.parse alone would not distinguish 1.0 from 1.
  */
 import { isArrayBuffer } from "node:util/types";
 import { jsonToConvex, type Value } from "convex/values";
 
 export type Fields = Readonly<Record<string, Value | undefined>>;
 
-/** A string, or a number outside of strings. */
+/** Matches a JSON string, or a number outside a string. */
 const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
-/** Marks a number's text. Convex takes no field that begins with a dollar sign, so none is mistaken. */
+/**
+ * Key of the wrapper object that preserves a number's source text. It cannot collide with data, because Convex forbids
+ * field names that start with "$".
+ */
 const NUMBER = "$gvfx";
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
 
 /**
- * One line of documents.jsonl.
- * @throws SyntaxError when it is no JSON object
+ * Parses one line of an export's documents.jsonl.
+ * @throws SyntaxError when the line is not a JSON object
  */
 export function parseExported(line: string): Fields {
   const marked = line.replace(TOKEN, (token) => (token.startsWith('"') ? token : `{"${NUMBER}":"${token}"}`));
@@ -32,20 +34,26 @@ function decodeValue(value: unknown): Value {
   const entries = Object.entries(value);
   const [[key, content] = []] = entries;
   if (entries.length === 1 && key === NUMBER) return parseNumber(content as string);
-  // Bytes and special floats look in an export as in the API.
+  // Exports encode bytes and special floats the same way as the API.
   if (entries.length === 1 && (key === "$bytes" || key === "$float"))
     return jsonToConvex(value as Parameters<typeof jsonToConvex>[0]);
   return Object.fromEntries(entries.map(([name, field]) => [name, decodeValue(field)]));
 }
 
-/** A number without dot and exponent is an int64. As the real import has it, -0 is a float, and so is what an int64 cannot hold. */
+/**
+ * Parses a number as Convex's import does: an int64 if it has no decimal point or exponent, except that -0 and
+ * out-of-range integers are floats.
+ */
 function parseNumber(text: string): Value {
   if (!/^-?\d+$/.test(text) || text === "-0") return Number(text);
   const integer = BigInt(text);
   return integer < INT64.min || integer > INT64.max ? Number(text) : integer;
 }
 
-/** Whether two values are the same to Convex: kinds count, -0 is not 0, NaN is NaN, and an absent field is not null. */
+/**
+ * Whether two values are equal in Convex: types must match, -0 differs from 0, NaN equals NaN, and an absent field
+ * differs from null.
+ */
 export function sameValue(left: Value | undefined, right: Value | undefined): boolean {
   if (Object.is(left, right)) return true;
   if (isArrayBuffer(left) || isArrayBuffer(right))

@@ -1,4 +1,4 @@
-/** Clients of the lab's Nomad and Consul, by the port that each machine has on loopback. */
+/** Creates clients for the lab's Nomad and Consul, using each machine's published loopback port. */
 import type { Environment, Lab } from "../../../environments/schema";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
@@ -7,14 +7,14 @@ import type { LabAccess } from "./credentials";
 import { labMachines, nomadServers, publishedAddress, type Machine } from "./machines";
 import { NomadClient } from "../nomad/client";
 
-/** Everything is on this machine: a server that takes longer is paused or cut off, and is reported so. */
+/** Short, because the lab is local: a slower server is paused or partitioned, and is reported as such. */
 const RESPONSE_TIMEOUT = Duration.seconds(6);
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
 export interface LabClients {
   /** Undefined until foundation is deployed. */
   readonly nomad: NomadClient | undefined;
-  /** By machine. */
+  /** A client for each Consul server, by machine name. */
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;
 }
 
@@ -54,7 +54,7 @@ export function labClients(env: Environment, lab: Lab, access: LabAccess): LabCl
   };
 }
 
-/** The API of every server that is published. */
+/** Returns the API URL of every Nomad server whose port is published. */
 export function nomadAddresses(machines: readonly Machine[]): string[] {
   return nomadServers(machines)
     .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.nomadHttp) ?? [])

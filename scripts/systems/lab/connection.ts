@@ -20,7 +20,7 @@ import { labIdentity } from "./ssh-login";
 const RESPONSE_TIMEOUT = Duration.seconds(6);
 const STATE_TIMEOUT = Duration.seconds(3);
 
-/** @param engine in which the machines run */
+/** Returns a connection to a lab. @param engine the Docker daemon that runs the lab's machines */
 export function connectToLab(
   given: Environment,
   lab: Lab,
@@ -74,7 +74,8 @@ export function connectToLab(
     },
     consul() {
       const { consul } = labAccess(env);
-      // As for an operator, an exported management token wins: after a rebuild, the cutover's state has a lost one.
+      // As in production, prefer an exported management token: after a rebuild, the token in the cutover's state no
+      // longer exists.
       const own =
         variables.CONSUL_HTTP_TOKEN === consul.token
           ? consul.token
@@ -113,7 +114,7 @@ export function connectToLab(
     translateAddress(address) {
       const [host, port] = address.split(":");
       const machine = machines.find((one) => one.address === host);
-      // A name, or loopback: no machine's own.
+      // A hostname or loopback address belongs to no lab machine, and needs no translation.
       if (!machine) return address;
       const published = publishedAddress(machine, Number(port));
       if (!published)
@@ -124,7 +125,8 @@ export function connectToLab(
     },
     probeHosts: () => labProbeHosts(env, lab, engine),
     async workerState({ address, port }) {
-      // An allocation's port is on the lab's own network alone, which this machine has no way into in Docker Desktop.
+      // Run curl in a lab container: allocation ports are only on the lab's network, which the host cannot reach under
+      // Docker Desktop.
       const device = machines.find(({ role }) => role === (lab.tailnet ? "operator" : "device"))!;
       const url = `http://${address}:${port}/state`;
       const curl = ["curl", "--silent", "--show-error", "--fail", "--max-time", `${STATE_TIMEOUT.seconds}`, url];

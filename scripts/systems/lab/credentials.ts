@@ -1,4 +1,4 @@
-/** How the operator's machine gets into the lab: addresses from the environment, credentials from the Terraform states. */
+/** Reads the lab's addresses from the environment, and its credentials from the Terraform states. */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -56,7 +56,9 @@ function text(outputs: Outputs, name: string): string {
   return value;
 }
 
-/** @throws Error when LabStack is not deployed */
+/**
+ * Reads the lab's endpoints, tokens and SSH keys from its Terraform states. @throws Error when LabStack is not deployed
+ */
 export function labAccess(env: Environment): LabAccess {
   const lab = stackOutputs(env, "lab");
   if (!lab) throw new Error("the lab is not up, so there is nothing to reach; start it with: npm run lab");
@@ -83,17 +85,20 @@ export function labAccess(env: Environment): LabAccess {
   };
 }
 
-/** The given Nomad token, if it is the lab's operator token, which the runbooks export. Any other may belong to another cluster. */
+/**
+ * Returns `token` only if it is the lab's Nomad operator token, which the runbooks export. Any other token may belong
+ * to another cluster.
+ */
 export function exportedOperatorToken(env: Environment, token: string | undefined): string | undefined {
   return token === stackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
 }
 
-/** API key that the control server of the lab's tailnet has made for its administrator. */
+/** Reads the administrator's API key from the lab's headscale server. */
 export function controlServerKey(): string {
   return execFileSync("docker", ["exec", containerName("control"), "cat", "/keys/api"], { encoding: "utf8" }).trim();
 }
 
-/** The environment with the host keys of a lab that is up; any other environment as it is. */
+/** Adds a running lab's SSH host keys to the environment. Returns any other environment unchanged. */
 export function withLabHostKeys(env: Environment): Environment {
   if (!env.lab || !stackOutputs(env, "lab")) return env;
   const { hostKeys } = labAccess(env);

@@ -7,24 +7,24 @@ import { labMachines, publishedAddress } from "./machines";
 import { listSshEndpoints, writeSshLogin } from "./ssh-login";
 import { writeCa } from "./variables";
 
-/** PEM files of the two CAs. */
+/** Paths of the PEM files of the lab's two CAs. */
 export interface CaFiles {
-  /** Of Consul and OpenBao. */
+  /** Path of the CA certificate for Consul and OpenBao. */
   readonly lab: string;
-  /** Of Nomad; undefined until foundation is deployed. */
+  /** Path of Nomad's CA certificate; undefined until foundation is deployed. */
   readonly nomad: string | undefined;
 }
 
 export interface EndpointSources {
-  /** @default that of the states */
+  /** Reads the lab's credentials. @default from the Terraform states */
   readonly access?: (env: Environment) => LabAccess;
   /** Writes a PEM file and returns its path. @default into .gvfx/lab/ca */
   readonly writeCaFile?: (name: string, pem: string) => string;
-  /** Writes what ssh logs in with and returns its options. @default into .gvfx/lab/ssh */
+  /** Writes the SSH key and known_hosts file, and returns the ssh options that use them. @default into .gvfx/lab/ssh */
   readonly writeSsh?: (env: Environment, lab: Lab, access: LabAccess) => string[];
 }
 
-/** URLs of everything that is published, and what else is needed to open them. */
+/** Formats the URLs of all published services, with the tokens, CA files and SSH commands needed to use them. */
 export function formatPublishedEndpoints(
   env: Environment,
   lab: Lab,
@@ -85,7 +85,7 @@ export function formatPublishedEndpoints(
   ].join("\n");
 }
 
-/** Shell exports for nomad, consul, vault and bao; they hold tokens. */
+/** Returns shell exports, including tokens, for the nomad, consul, vault and bao CLIs. */
 export function shellExports(
   env: Environment,
   access: LabAccess,
@@ -101,7 +101,7 @@ export function shellExports(
     CONSUL_HTTP_ADDR: consul.address,
     CONSUL_HTTP_TOKEN: consul.token,
     CONSUL_CACERT: ca.lab,
-    // For foundation.
+    // The foundation stack's Tailscale provider needs this key.
     TAILSCALE_API_KEY: env.tailnet.enabled ? tailnetKey() : undefined,
     ...Object.fromEntries(
       ["VAULT", "BAO"].flatMap((name) => [

@@ -1,9 +1,9 @@
-/** The machines of the lab, from the environment. */
+/** Lists the lab's machines from the environment's settings. */
 import { CLIENT, RELEASES } from "../../../constructs/lab/members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "../../../constructs/lab/names";
 import type { Environment, Lab } from "../../../environments/schema";
 
-/** What a machine is there for. A `node` has an engine and a Nomad client besides its Nomad server. */
+/** The purpose of a lab machine. A `node` runs Docker and a Nomad client in addition to a Nomad server. */
 export type MachineRole =
   | "node"
   | "witness"
@@ -23,11 +23,11 @@ export interface Machine {
   readonly container: string;
   readonly address: string;
   readonly role: MachineRole;
-  /** Ports of the machine, and where on 127.0.0.1 they are published. */
+  /** The machine's published ports: `port` on the machine is reachable at 127.0.0.1:`on`. */
   readonly published: readonly { readonly port: number; readonly on: number }[];
 }
 
-/** Every machine, nodes first, in the order in which people think of them. */
+/** Returns all lab machines in display order, nodes first. */
 export function labMachines(env: Environment, lab: Lab): Machine[] {
   const machine = (name: string, role: MachineRole, address: string): Machine => ({
     name,
@@ -36,7 +36,7 @@ export function labMachines(env: Environment, lab: Lab): Machine[] {
     role,
     published: lab.published.filter((entry) => entry.machine === at(name)).map(({ port, on }) => ({ port, on })),
   });
-  // On a node it has the node's address, and so the node's published ports.
+  // A legacy host that runs on a node shares that node's address, and therefore its published ports.
   const at = (name: string): string => (name === "legacy" ? (env.legacy.host.node ?? name) : name);
   return [
     ...env.nodes.map((node) => machine(node.name, "node", node.tailnetAddress)),
@@ -65,7 +65,7 @@ export function nomadServers(machines: readonly Machine[]): Machine[] {
   return machines.filter(({ role }) => role === "node" || role === "witness");
 }
 
-/** Where a machine's port is reached from here; undefined when it is not published. */
+/** Returns the loopback address of a machine's port; undefined if the port is not published. */
 export function publishedAddress(machine: Machine, port: number): string | undefined {
   const entry = machine.published.find((published) => published.port === port);
   return entry && `127.0.0.1:${entry.on}`;

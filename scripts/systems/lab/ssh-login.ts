@@ -1,4 +1,4 @@
-/** Files with which the system's ssh logs in to the lab's machines, host keys pinned. */
+/** Writes the private key and known_hosts file that ssh needs to log in to the lab's machines. */
 import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
@@ -8,7 +8,7 @@ import { labMachines, publishedAddress } from "./machines";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 
-/** Where ssh finds a machine. */
+/** A lab machine's SSH user and published address. */
 export interface SshEndpoint {
   readonly machine: string;
   readonly user: string;
@@ -29,7 +29,7 @@ export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
   });
 }
 
-/** Lines of a known_hosts file. */
+/** Returns the contents of a known_hosts file for the endpoints. */
 export function knownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
   return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
@@ -38,13 +38,16 @@ export function knownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAcces
 export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): string[] {
   const folder = resolve(SSH_FOLDER);
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
-  // An ssh process of this or another command may be reading them.
+  // Replace the files atomically: a concurrent ssh process may be reading them.
   replaceFile(key, access.sshPrivateKey, { secret: true });
   replaceFile(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));
   return ["-i", key, "-o", "IdentitiesOnly=yes", "-o", `UserKnownHostsFile=${hosts}`];
 }
 
-/** File of the one key that the lab's machines know, which is in its state. @throws Error when the lab is not up */
+/**
+ * Writes the lab's SSH private key from the Terraform state to a file, and returns its path. @throws Error when the lab
+ * is not up
+ */
 export function labIdentity(env: Environment, lab: Lab): string {
   writeSshLogin(env, lab, labAccess(env));
   return join(resolve(SSH_FOLDER), "id");

@@ -1,14 +1,17 @@
-/** Variables with which Terraform logs in to a lab's machines. */
+/** Environment variables that give Terraform's providers access to a lab. */
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
 import { controlServerKey, labAccess, stackOutputs } from "./credentials";
 
-/** One copy of each provider for all five stacks, where no mirror is configured. */
+/** Provider cache shared by all five stacks, used unless a mirror is configured. */
 const PLUGIN_CACHE = ".gvfx/terraform-plugins";
 
-/** Variables for Terraform in a stack of the lab, without those that this shell has for another cluster. */
+/**
+ * Returns Terraform's environment variables for a lab stack, unsetting inherited ones that may refer to another
+ * cluster.
+ */
 export function labVariables(env: Environment, stack: string): Record<string, string | undefined> {
   return { ...terraformVariables(), ...credentials(env, stack) };
 }
@@ -21,7 +24,7 @@ function terraformVariables(): Record<string, string | undefined> {
     ...(process.env.TF_CLI_CONFIG_FILE || process.env.TF_PLUGIN_CACHE_DIR
       ? {}
       : { TF_PLUGIN_CACHE_DIR: resolve(PLUGIN_CACHE) }),
-    // The shell may have set these for another cluster.
+    // Unset inherited Consul, Nomad and Vault variables, which may refer to another cluster.
     ...Object.fromEntries(
       Object.keys(process.env)
         .filter((name) => /^(CONSUL|NOMAD|VAULT)_/.test(name))
@@ -30,7 +33,7 @@ function terraformVariables(): Record<string, string | undefined> {
   };
 }
 
-/** What the providers of a stack log in with: the same variables that an operator sets. */
+/** Returns the credentials for a stack's providers, in the same variables that an operator would set. */
 export function credentials(env: Environment, stack: string): Record<string, string> {
   if (stack === "lab") return {};
   const { consul, vault, nomad } = labAccess(env);
@@ -43,12 +46,12 @@ export function credentials(env: Environment, stack: string): Record<string, str
   if (stack === "foundation")
     return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: controlServerKey() } : {}) };
   if (!nomad) return existing;
-  // As in production: cutover writes ACL objects, the two before it do with the deployer's rights.
+  // As in production, cutover needs the management token to write ACLs; data-plane and app use the deployer token.
   const deployer = stackOutputs(env, "foundation")?.["deployer-token"]?.value;
   return { ...existing, NOMAD_TOKEN: stack === "cutover" ? nomad.token : String(deployer) };
 }
 
-/** A PEM file for programs that take no text; its path. */
+/** Writes a CA certificate for programs that require a file, and returns its path. */
 export function writeCa(name: string, pem: string): string {
   const file = resolve(".gvfx/lab/ca", `${name}.pem`);
   replaceFile(file, pem);

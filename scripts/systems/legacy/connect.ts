@@ -1,4 +1,4 @@
-/** The legacy host of an environment. */
+/** Connects to an environment's legacy host and its database over SSH. */
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
 import { LEGACY } from "../machines";
@@ -9,7 +9,7 @@ import { TIMESCALE_KEY, effectiveValues } from "./variables";
 import type { LegacyHost } from "./types";
 import { legacyHost, type HostCommands } from "./host";
 
-/** Part of the lease program's command line (docs/guides/legacy-lease.md). */
+/** Substring that identifies the lease program in a process's command line (docs/guides/legacy-lease.md). */
 export const LEASE_PROGRAM = "worker-lease";
 
 export function hostCommands({ legacy, dataMove }: Connection["env"]): HostCommands {
@@ -29,11 +29,11 @@ const createScriptRunner = (connection: Connection, signal?: AbortSignal): Scrip
   return (script) => runScript(machine, script, { variables, signal });
 };
 
-/** @throws Error when its host key is unknown */
+/** Returns an SSH client for the legacy host. @throws Error when its host key is unknown */
 export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
   legacyHost(hostCommands(connection.env), createScriptRunner(connection, signal));
 
-/** The database of TIMESCALE_URL, as the legacy processes have it. */
+/** Returns a client for the Postgres database in the legacy processes' TIMESCALE_URL. */
 export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove, legacy } = connection.env;
   const run = checkoutRunner(createScriptRunner(connection, signal), legacy.checkout);
@@ -48,7 +48,7 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
 }
 
 /**
- * Workers on the legacy host that run without the lease, and so do not appear in it.
+ * Lists the workers on the legacy host that run without the lease, and so are missing from the lease status.
  * @throws Error when the host cannot be inspected
  */
 export async function unleasedWorkers(connection: Connection): Promise<readonly string[]> {

@@ -1,4 +1,4 @@
-/** The legacy host, by SSH or another way to run a script on it. */
+/** Implements `LegacyHost` with shell scripts, run over SSH or by any other script runner. */
 import { createHash } from "node:crypto";
 import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
@@ -25,19 +25,19 @@ import {
 } from "./scripts";
 import { checkoutRunner, type ScriptRunner } from "./shell";
 
-/** A start answers at once, and its process is there within a second; a busy host takes longer. */
+/** Time allowed for a started process to appear. That normally takes under a second, but longer on a busy host. */
 const START_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 500;
-/** Byte by byte: an env file in any encoding comes back unchanged. */
+/** Latin-1 maps bytes one to one, so an env file in any encoding is written back unchanged. */
 const BYTES = "latin1";
 
 export interface HostCommands {
   readonly checkout: string;
   readonly pidFiles: Readonly<Record<Writer, string>>;
-  /** Stops the writer; undefined: by its PID. */
+  /** The command that stops each writer; undefined to signal its PID instead. */
   readonly stop: Readonly<Record<Writer, string | undefined>>;
   readonly start: Readonly<Record<Writer, string>>;
-  /** From SIGTERM, or from the command's end, to SIGKILL. */
+  /** Delay before SIGKILL, counted from SIGTERM or from the end of the stop command. */
   readonly grace: Duration;
 }
 
@@ -83,7 +83,8 @@ export function legacyHost(commands: HostCommands, run: ScriptRunner): LegacyHos
         stopScript({ pidFile: pidFiles[writer], program: PROGRAMS[writer], command: stop[writer], grace }),
       )),
     async start(writers) {
-      // The worker first: the app's own script starts what does not run, and would start a plain worker beside the API.
+      // Start the worker first: the app's script starts every process that is not running, so starting the API would
+      // also start a worker without the lease.
       for (const writer of WRITERS.filter((name) => writers.includes(name))) {
         if ((await inspect()).writers[writer].running) continue;
         await runInCheckout(startScript(start[writer]));
@@ -120,14 +121,15 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
       words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
     const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
     const assignments = linesOf("variable");
-    // `ps -E` cannot tell a variable from the same text inside another one's value.
+    // Discard conflicting values: `ps -E` cannot distinguish a variable from the same text inside another variable's
+    // value.
     const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
     const { [CONVEX_KEY]: convexUrl, ...variables } = Object.fromEntries(
       isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeBase64(value)]),
     );
     const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
       const other = { pid: Number(pid), args: decodeBase64(args) };
-      // A worker under its lease is a child of the process that the pid file names.
+      // A worker that runs under the lease program is a child of the process in the PID file.
       if (isDescendant(other.pid, running?.pid, parents)) return [];
       const belongs = runsInCheckout(other.args, decodeBase64(directory), spellings);
       return belongs === false ? [] : [belongs ? other : { ...other, directoryUnknown: true }];
@@ -143,8 +145,9 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
 }
 
 /**
- * Another checkout's process, or a container's, is not this app's; nor is an editor that has the file open.
- * @returns undefined when only its working directory could tell, and that cannot be seen
+ * Whether a process is Bun or Node running from this checkout, as opposed to another checkout, a container, or an
+ * editor with the file open.
+ * @returns undefined when the answer depends on a working directory that cannot be read
  */
 function runsInCheckout(args: string, directory: string, checkouts: readonly string[]): boolean | undefined {
   if (!/\b(bun|node)\b/.test(args)) return false;

@@ -35,9 +35,10 @@ addresses_of() { getent ahostsv4 "$1" | awk '{ print $1 }'; }
 in_container() { grep -q '^NSpid:.*[0-9][[:space:]][0-9]' "/proc/$1/status"; }`;
 
 /**
- * Shell functions of a PID, each of which fails when it cannot see: `environment_of` (a NAME=value a line),
- * `directory_of` (the working directory), `peers_of` (an address for each established TCP connection) and `in_container`.
- * Also `addresses_of HOST`, `list_parents` ("process PID PARENT") and `matching TEXT` ("PID ARGUMENTS").
+ * Shell functions that inspect processes. These take a PID, and fail if the process cannot be inspected:
+ * `environment_of` (one NAME=value per line), `directory_of` (the working directory), `peers_of` (the remote address of
+ * each established TCP connection) and `in_container`. Also defines `addresses_of HOST`, `list_parents` (prints
+ * "process PID PARENT") and `matching TEXT` (prints "PID ARGUMENTS").
  */
 export const PROCESS_FUNCTIONS = `${FUNCTIONS}
 # lsof is in /usr/sbin. BSD's sed and tr refuse bytes that are not valid in the locale.
@@ -58,7 +59,11 @@ matching() {
 /** The parent of each process, by PID. */
 export type Parents = ReadonlyMap<number, number>;
 
-/** @param words of each line that `list_parents` printed @throws Error when the list is empty, or lacks other users' processes */
+/**
+ * Parses the output of `list_parents`.
+ * @param words each output line, split into words
+ * @throws Error when the list is empty, or lacks other users' processes
+ */
 export function parseParents(words: readonly (readonly string[])[], machine: string): Parents {
   const parents = new Map(
     words.filter(([kind]) => kind === "process").map(([, pid, parent]) => [Number(pid), Number(parent)]),
@@ -71,12 +76,15 @@ export function parseParents(words: readonly (readonly string[])[], machine: str
   return parents;
 }
 
-/** A process also descends from itself. */
+/** Whether `pid` is `from` or one of its descendants. */
 export function isDescendant(pid: number, from: number | undefined, parents: Parents): boolean {
   for (let at: number | undefined = pid; at !== undefined && at > 0; at = parents.get(at)) if (at === from) return true;
   return false;
 }
 
-/** For an operator to type on either system: pgrep's options differ between them. */
+/**
+ * Returns a command that an operator can run to find a process on Linux or macOS. Avoids pgrep, whose options differ
+ * between them.
+ */
 export const findProcessCommand = (program: string): string =>
   `ps -A -ww -o pid,args | grep "[${program[0]}]${program.slice(1)}"`;

@@ -2,17 +2,20 @@
 import { quoted } from "../../../contracts/shell";
 import { LOGIN_PATH } from "./shell";
 
-/** Rows read alike in both: a hash over their text must not depend on a server's settings. */
+/** Session settings that fix the output format, so that row hashes are comparable between Postgres servers. */
 const OPTIONS =
   "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
 
-/** With the PATH of the user's login shell, where Homebrew's programs are. */
+/** Wraps a script to run in bash with the PATH of the user's login shell, which includes Homebrew's programs. */
 export const inBash = (body: string): string =>
   `${LOGIN_PATH}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
 
 export const PSQL = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
-/** Points the Postgres programs at a database. @param variables from `libpqVariables` */
+/**
+ * Returns an `export` command that points Postgres client programs at a database. @param variables from
+ * `libpqVariables`
+ */
 export const exportConnection = (variables: string): string =>
   `export ${variables} PGOPTIONS=${quoted(OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
@@ -22,7 +25,7 @@ export const psqlScript = (variables: string, sql: string): string =>
 /** Queries a database from the legacy host. @param url postgres://… */
 export const queryScript = (url: string, sql: string): string => inBash(psqlScript(libpqVariables(url), sql));
 
-/** As libpq's variables, quoted for a shell. @throws Error when it is no address of a database */
+/** Converts a Postgres URL to shell-quoted libpq variable assignments. @throws Error when it is not a Postgres URL */
 export function libpqVariables(url: string): string {
   if (!URL.canParse(url) || !/^postgres(ql)?:$/.test(new URL(url).protocol))
     throw new Error("TIMESCALE_URL is not a Postgres URL (postgres://user:password@host:port/database)");
@@ -41,8 +44,8 @@ export function libpqVariables(url: string): string {
 }
 
 export interface SqlDatabase {
-  /** For messages. */
+  /** Description of the database, for messages. */
   readonly address: string;
-  /** @returns lines, their columns divided by "|" */
+  /** Runs SQL with psql. @returns one line per row, with columns separated by "|" */
   query(sql: string): Promise<readonly string[]>;
 }

@@ -1,4 +1,4 @@
-/** Proves, without changing anything, that the legacy host can do what a data move or a cutover asks of it later. */
+/** Read-only checks that the legacy host supports every operation that a data move or a cutover will run on it. */
 import { quoted } from "../../../contracts/shell";
 import { PROCESS_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT, type ScriptRunner } from "./shell";
@@ -7,17 +7,17 @@ import { WRITERS, type HostStatus } from "./types";
 export interface Needs {
   /** Values of `legacy.commands` that will be run. */
   readonly commands: readonly string[];
-  /** Files of the checkout that will be replaced, where they exist. */
+  /** Files in the checkout that will be replaced if they exist. */
   readonly files: readonly string[];
 }
 
 interface Probe {
-  /** Shell text that ends with 0 when all is well. */
+  /** Shell command that exits with 0 if the check passes. */
   readonly test: string;
   readonly problem: string;
 }
 
-/** @param run runs a script in the checkout @returns a sentence for each problem */
+/** Runs the readiness checks, and returns a message for each problem. @param run runs a script in the checkout */
 export async function findReadinessProblems(run: ScriptRunner, status: HostStatus, needs: Needs): Promise<string[]> {
   const commands = [...new Set(needs.commands)];
   const inSession = [...inspectionProbes(status), ...needs.files.map(fileProbe)];
@@ -90,7 +90,10 @@ function commandProbes(command: string): Probe[] {
   ];
 }
 
-/** A script that started a writer as plain `bun` needs it on the PATH again. A service manager has a PATH of its own. */
+/**
+ * Returns checks that a start script can find the writers' runtime (`bun` or `node`) on the PATH. Skipped for a service
+ * manager, which has its own PATH.
+ */
 function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
   if (!commands.flatMap(programsOf).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
   const runtimes = WRITERS.flatMap((writer) => /^(bun|node)(?= )/.exec(writers[writer].running?.args ?? "")?.[0] ?? []);
@@ -100,9 +103,9 @@ function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Pr
   }));
 }
 
-/** The programs that a command line names literally, up to the first step that changes how they are found. */
+/** Returns the programs that a command line names literally, up to the first step that could change the PATH. */
 export function programsOf(command: string): string[] {
-  // A command may also say itself what it requires, even inside quotes.
+  // Include programs that the command itself checks for with `command -v`, even inside quotes.
   const programs = [...command.matchAll(/command -v ([\w-]+) >\/dev\/null \|\| \{ echo/g)].map(([, name]) => name);
   for (const part of command.replace(/\\.|'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\d?>&\d?|&>/g, "?").split(/[;&|\n]+/)) {
     if (/^[\s({]*(\.|source|for|case)\s|\bPATH=/.test(part)) break;

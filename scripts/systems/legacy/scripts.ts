@@ -1,16 +1,24 @@
-/** Scripts for the legacy host. They print lines of words; values that may hold blanks are base64. */
+/**
+ * Shell scripts for the legacy host. They print lines of space-separated fields; values that may contain spaces are
+ * base64-encoded.
+ */
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
 import { PROCESS_FUNCTIONS } from "./processes";
 import { FUNCTIONS, LOGIN_ENVIRONMENT, loginCommand } from "./shell";
 
-/** Last lines that are shown of a failed start. */
+/** Number of trailing output lines shown when a start command fails. */
 const ERROR_LINES = 5;
 
 /**
- * running <writer> <pid> <args>; variable <writer> <key> <value>; process <pid> <parent>;
- * match <writer> <pid> <args> <working directory, empty when it cannot be seen>; checkout <directory>; free <KiB>
- * @param variables keys that are looked for in the environment of each writer
+ * Returns a script that reports the legacy processes and the free disk space, in these line formats:
+ * - `running <writer> <pid> <args>`
+ * - `variable <writer> <key> <value>`
+ * - `process <pid> <parent>`
+ * - `match <writer> <pid> <args> <working directory, empty if unreadable>`
+ * - `checkout <directory>`
+ * - `free <KiB>`
+ * @param variables names to read from each writer's environment
  */
 export function inspectScript(
   writers: readonly { readonly name: string; readonly pidFile: string; readonly program: string }[],
@@ -45,13 +53,19 @@ df -Pk . | awk 'NR == 2 { print "free " $4 }'`,
   ].join("\n");
 }
 
-/** yes, or nothing. Fails without curl, which would otherwise read as "the server is stopped". */
+/**
+ * Returns a script that prints "yes" if the URL responds successfully. It fails without curl, which would otherwise
+ * look like a stopped server.
+ */
 export function reachScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
 if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
 }
 
-/** text <base64>, or nothing. Fails for an unreadable file, which would otherwise read as empty. */
+/**
+ * Returns a script that prints a file as `text <base64>`, or nothing if it is missing. It fails for an unreadable file,
+ * which would otherwise look empty.
+ */
 export function readScript(path: string): string {
   return `${FUNCTIONS}
 file=${quoted(path)}
@@ -60,7 +74,10 @@ file=${quoted(path)}
 echo "text $(b64 <"$file")"`;
 }
 
-/** Status 3: it was changed meanwhile. A link is followed, and stays one. */
+/**
+ * Returns a script that replaces a file atomically, preserving a symlink to it. It exits with 3 if the file's SHA-256
+ * is not `expected`.
+ */
 export function replaceScript(
   path: string,
   text: Buffer,
@@ -81,7 +98,10 @@ sync
 mv -f "$new" "$file"`;
 }
 
-/** value <key> <base64>, as bash makes them of the file, which the app's scripts source. */
+/**
+ * Returns a script that sources an env file in bash, as the app's scripts do, and prints `value <key> <base64>` for
+ * each key that is set.
+ */
 export function valuesScript(path: string, keys: readonly string[]): string {
   const inner =
     'set -a; . "./$1" >/dev/null 2>&1; shift; for key; do if [ -n "${!key+x}" ]; then echo "value $key $(printf %s "${!key}" | base64 | tr -d "\\n")"; fi; done';
@@ -89,8 +109,8 @@ export function valuesScript(path: string, keys: readonly string[]): string {
 }
 
 /**
- * Ends the pid file's process: by a command, or by SIGTERM and, after the grace, SIGKILL.
- * Status 3: the pid is another program's; 4: the process does not end.
+ * Returns a script that stops the process in a PID file with `command` or SIGTERM, then sends SIGKILL after the grace
+ * period. It exits with 3 if the PID belongs to another program, and 4 if the process survives.
  */
 export function stopScript({
   pidFile,
@@ -118,7 +138,10 @@ gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
 }
 
-/** The user's login shell says where bun is. Output goes to a file: the started process must not hold the session's output open. */
+/**
+ * Returns a script that runs a start command with the login shell's environment, so that bun is on the PATH. Output
+ * goes to a file, so that the started process does not keep the SSH session open.
+ */
 export function startScript(command: string): string {
   return `${LOGIN_ENVIRONMENT}
 said=$(mktemp)

@@ -1,17 +1,23 @@
-/** Shell text for the legacy host, Linux or macOS: POSIX sh and tools, and bash 3.2 for the app's own scripts. */
+/**
+ * Shared shell code for the legacy host, which runs Linux or macOS. Uses POSIX sh and tools, and bash 3.2 for the app's
+ * own scripts.
+ */
 import { quoted } from "../../../contracts/shell";
 
-/** No env file has a line like this. */
+/** Here-document delimiter, chosen not to match any line of an env file. */
 const END = "GVFX_END_OF_SCRIPT";
-/** Startup files take a second or two; one that waits for a terminal never ends. */
+/**
+ * Time allowed for the login shell's startup files. They take a second or two, but hang if they wait for a terminal.
+ */
 const LOGIN_TIMEOUT_SECONDS = 20;
 
-/** Runs a script with `sh` on a machine and returns the lines it printed. @throws when it ends with another status than 0 */
+/** Runs a script with `sh` on a machine and returns its output lines. @throws when the exit status is not 0 */
 export type ScriptRunner = (script: string) => Promise<readonly string[]>;
 
 /**
- * Runs scripts in the checkout, as the login user: the ssh client becomes root where it may, and what
- * root starts or writes there would be root's. By standard input, since every user can see arguments.
+ * Returns a runner that executes scripts in the checkout as the login user. SSH scripts otherwise run as root where
+ * sudo allows, which would leave root-owned processes and files. Scripts are passed on standard input, since every user
+ * can see arguments.
  */
 export const checkoutRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>
@@ -31,11 +37,7 @@ export function inCheckout(checkout: string, body: string): string {
   ].join("\n");
 }
 
-/**
- * Defines `load_login_environment`, which exports what the user has in a terminal. The shell is interactive too, because
- * Homebrew's installer writes to .zprofile and Bun's to .zshrc; if that fails, it is a login shell alone. Only variables
- * are taken from it, so startup files may print, read input or change directory.
- */
+/** Shell code that defines `load_login_environment`, which exports the variables that the user has in a terminal. */
 export const LOGIN_ENVIRONMENT = `load_login_environment() {
   gvfx_exports=$(mktemp) || exit 1
   for gvfx_mode in '-l -i' -l; do
@@ -50,16 +52,21 @@ export const LOGIN_ENVIRONMENT = `load_login_environment() {
   eval "$gvfx_exported"
 }`;
 
-/** Takes only PATH from the login shell: the user's own PGHOSTADDR or PGSERVICE must not redirect a program. */
+/**
+ * Shell code that imports only PATH from the login shell, so that the user's PGHOSTADDR or PGSERVICE cannot redirect a
+ * program.
+ */
 export const LOGIN_PATH = `${LOGIN_ENVIRONMENT}
 gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
 PATH=$gvfx_path:$PATH`;
 
-/** One of `legacy.commands`, with the environment of the user's login shell. Needs LOGIN_ENVIRONMENT. */
+/**
+ * Returns shell code that runs one of `legacy.commands` with the login shell's environment. Requires LOGIN_ENVIRONMENT.
+ */
 export const loginCommand = (command: string): string =>
   `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;
 
-/** Functions that several scripts use. */
+/** Shell functions for encoding, hashing, resolving symlinks and reading PID files. */
 export const FUNCTIONS = `b64() { base64 | tr -d '\\n'; }
 field() { printf '%s' "$1" | b64; }
 sum() { if command -v sha256sum >/dev/null 2>&1; then sha256sum; else shasum -a 256; fi | cut -d ' ' -f 1; }

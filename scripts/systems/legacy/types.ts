@@ -1,47 +1,50 @@
 /** The legacy host and its processes. */
 
-/** The legacy processes that write. */
+/** The legacy processes that write to the app's databases. */
 export const WRITERS = ["worker", "api"] as const;
 export type Writer = (typeof WRITERS)[number];
-/** A part of each process's command line. */
+/** Substring that identifies each writer in a process's command line. */
 export const PROGRAMS: Readonly<Record<Writer, string>> = { worker: "jobs/worker.ts", api: "api/server.ts" };
 
 /** A process of the legacy host. */
 export interface HostProcess {
   readonly pid: number;
-  /** Its command line. */
+  /** The process's command line. */
   readonly args: string;
-  /** Its working directory cannot be seen, so it may belong to another checkout. */
+  /** True if the process's working directory is unreadable, so it may belong to another checkout. */
   readonly directoryUnknown?: boolean;
 }
 
 export interface WriterStatus {
-  /** The pid file's process, when it is alive. */
+  /** The process named in the PID file, if it is running. */
   readonly running: HostProcess | undefined;
-  /** Whether its command line is the writer's, and not that of another program that has the pid since. */
+  /** Whether the running process is the writer, rather than another program that reused its PID. */
   readonly ours: boolean;
-  /** CONVEX_URL in its environment; undefined where the host does not show it, or it has none. */
+  /** CONVEX_URL in the process's environment; undefined if it is unset or unreadable. */
   readonly convexUrl: string | undefined;
-  /** Its TIMESCALE_URL (a secret) and TIMESCALE_ switches, likewise; those that are empty or not there left out. */
+  /**
+   * TIMESCALE_URL (a secret) and the TIMESCALE_ switches in the process's environment. Empty, unset and unreadable ones
+   * are omitted.
+   */
   readonly variables: Readonly<Record<string, string>>;
-  /** Others that run the same program of the same checkout, which no pid file names. */
+  /** Other processes that run the same program from the same checkout, but are in no PID file. */
   readonly strangers: readonly HostProcess[];
 }
 
 export interface HostStatus {
   readonly writers: Readonly<Record<Writer, WriterStatus>>;
-  /** Bytes that are free where the checkout is. */
+  /** Free space on the checkout's file system. */
   readonly freeBytes: number;
 }
 
-/** Why nobody can tell which Convex a running writer uses, and the fix. */
+/** Returns the error message, with a fix, for a running writer whose CONVEX_URL cannot be read. */
 export const describeUnknownConvex = (writer: string): string =>
   `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
   `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
 
 export interface HostFile {
   readonly text: string;
-  /** Hexadecimal. A write checks it, so no other change is lost. */
+  /** SHA-256 of the content, in hexadecimal. `replaceFile` checks it, so that a concurrent change is not lost. */
   readonly sha256: string;
 }
 
@@ -50,30 +53,32 @@ export interface LegacyHost {
   inspect(): Promise<HostStatus>;
   /**
    * Checks that the writers can be inspected, stopped and started again. Changes nothing.
-   * @param also further commands that will be run, and files that will be replaced @returns a sentence for each problem
+   * @param also further commands that will be run, and files that will be replaced
+   * @returns a message for each problem
    */
   checkReadiness(also: {
     readonly commands?: readonly string[];
     readonly files?: readonly string[];
   }): Promise<readonly string[]>;
-  /** Whether an HTTP address answers the host itself. */
+  /** Whether an HTTP request from the legacy host to the URL succeeds. */
   reaches(url: string): Promise<boolean>;
-  /** A file of the checkout; undefined when there is none. */
+  /** Reads a file in the checkout; undefined if it does not exist. */
   readFile(path: string): Promise<HostFile | undefined>;
   /**
    * Replaces a file atomically, and keeps its mode and owner.
-   * @param expected SHA-256 that the file must still have. @param backup path that keeps the old text, unless it exists
-   * @throws Error when it was changed meanwhile
+   * @param expected SHA-256 that the file must still have
+   * @param backup path to copy the old file to, unless that path exists
+   * @throws Error when the file has changed since it was read
    */
   replaceFile(
     path: string,
     text: string,
     options: { readonly expected: string; readonly backup?: string },
   ): Promise<void>;
-  /** Values that a shell reads from an env file: only of keys that are requested and set. */
+  /** Sources an env file in a shell, and returns the values of the requested keys that are set. */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /** Verifies a writer's identity, stops it and waits for its exit. @throws Error when it keeps running, or the pid is another program's */
   stop(writer: Writer): Promise<void>;
-  /** Starts the writers that do not run, the worker first. @throws Error when one is not there afterwards */
+  /** Starts the writers that are not running, the worker first. @throws Error when one fails to start */
   start(writers: readonly Writer[]): Promise<void>;
 }

@@ -1,12 +1,12 @@
-/** Variables of the app's own environment that a move reads and changes on the legacy host. */
+/** The app's environment variables that a data move reads and changes on the legacy host. */
 import { STORE_SWITCHES, type StoreSwitch } from "../../../contracts/app-store";
 import type { LegacyHost } from "./types";
 
 export const CONVEX_KEY = "CONVEX_URL";
 export const TIMESCALE_KEY = "TIMESCALE_URL";
-/** With it the app keeps agents, and can trade. */
+/** The variable that enables the app's agent store, without which it cannot trade. */
 export const RL_OPS_KEY = STORE_SWITCHES.trading;
-/** With any of them part of the app's data is in the Postgres of TIMESCALE_URL. */
+/** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
 export const TIMESCALE_SWITCHES: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */

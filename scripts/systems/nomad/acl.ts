@@ -5,7 +5,7 @@ import { NomadApi } from "./api";
 
 const selfSchema = z.object({ AccessorID: z.string(), Type: z.string() });
 const tokensSchema = z.array(selfSchema.extend({ Name: z.string() }));
-/** The name that Nomad gives to the token of a bootstrap (nomad/acl_endpoint.go). */
+/** The name that Nomad gives to the token created by an ACL bootstrap (nomad/acl_endpoint.go). */
 const BOOTSTRAP_TOKEN = "Bootstrap Token";
 
 export class NomadAcl extends NomadApi {
@@ -14,7 +14,10 @@ export class NomadAcl extends NomadApi {
     return response.status !== 403 && selfSchema.parse(requireJson(response, "Nomad's token")).Type === "management";
   }
 
-  /** With status 200, the body is a new management token; otherwise it names the reset index. */
+  /**
+   * Bootstraps the ACL system. With status 200, the body is a new management token; otherwise it contains the reset
+   * index.
+   */
   bootstrap(): Promise<HttpResponse> {
     return this.send("/v1/acl/bootstrap", { method: "POST", body: {} });
   }

@@ -1,6 +1,6 @@
 /**
- * Nomad's HTTP API. Every request of ours goes through here: any of several servers may answer it, and while they elect
- * a leader it is retried. A POST is not, because it may have taken effect.
+ * Base client for all requests to Nomad's HTTP API. It fails over between servers, and retries during a leader
+ * election. A POST that may have taken effect is not retried.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
@@ -29,7 +29,7 @@ export interface NomadEndpoint {
   readonly namespace: string;
   readonly token: string;
   readonly transport?: TransportOptions;
-  /** How long a request waits for a leader. @default not at all */
+  /** How long to retry a request while there is no leader. @default no retries */
   readonly leaderTimeout?: Duration;
 }
 
@@ -37,16 +37,19 @@ export interface NomadRequest {
   /** PUT is idempotent and may be retried; Nomad accepts it wherever it accepts POST. @default "GET" */
   readonly method?: "GET" | "PUT" | "POST" | "DELETE";
   readonly body?: unknown;
-  /** For a small GET that should not wait for a lost server. @default false */
+  /** Whether to try the next server without waiting for a timeout. Only for small GET requests. @default false */
   readonly hedged?: boolean;
 }
 
 /** Short, so that an unreachable server fails over quickly. */
 const FAILOVER_TIMEOUT = Duration.seconds(3);
 const RETRY_INTERVAL = Duration.ms(500);
-/** A server that found no leader has done nothing. */
+/** Matches errors of a server that could not reach a leader, so the request was certainly not applied. */
 const NOTHING_DONE = /no cluster leader|no path to region|connection refused/i;
-/** A server that lost the leader during a request cannot tell whether it was applied. */
+/**
+ * Matches all errors caused by a missing leader, including its loss mid-request, when the request may have been
+ * applied.
+ */
 const LEADERLESS =
   /no cluster leader|no path to region|leadership|connection refused|i\/o timeout|rpc error: (EOF|stream closed|session shutdown)/i;
 
@@ -79,24 +82,27 @@ export class NomadApi {
     return found ? deploymentSchema.parse(found) : undefined;
   }
 
-  /** IDs of a periodic job's unfinished runs. @param name of the job, for the error message */
+  /** Returns the IDs of a periodic job's unfinished runs. @param name the job's name in error messages */
   async activeRuns(job: string, name: string): Promise<string[]> {
     const runs = runsSchema.parse(await this.read(`/v1/jobs?prefix=${job}/`, `Nomad's runs of ${name}`)) ?? [];
     return runs.filter(({ Status }) => Status !== "dead").map(({ ID }) => ID);
   }
 
   /**
-   * Reads the JSON at a path.
-   * @param what it is, for the error: "Nomad's jobs"
-   * @returns undefined when nothing is there
-   * @throws UnexpectedResponse, for example to a token that may not read it
+   * Reads the JSON at an API path.
+   * @param what names the resource in errors, such as "Nomad's jobs"
+   * @returns undefined for status 404
+   * @throws UnexpectedResponse, for example when the token may not read it
    */
   async read(path: string, what: string): Promise<unknown> {
     const response = await this.send(path);
     return response.status === 404 ? undefined : parseBody(response, what);
   }
 
-  /** @throws Unreachable when no server answers */
+  /**
+   * Sends a request, retrying for up to `leaderTimeout` while there is no leader. @throws Unreachable when no server
+   * responds
+   */
   async send(path: string, options: NomadRequest = {}): Promise<HttpResponse> {
     const end = Date.now() + (this.endpoint.leaderTimeout?.milliseconds ?? 0);
     const once = options.method === "POST";
@@ -124,7 +130,7 @@ export class NomadApi {
   }
 }
 
-/** Undefined for an empty body. @throws UnexpectedResponse unless the status is 200 */
+/** Parses a JSON response body; undefined if it is empty. @throws UnexpectedResponse unless the status is 200 */
 export function parseBody(response: HttpResponse, what: string): unknown {
   return requireOk(response, what).text === "" ? undefined : json(response, what);
 }

@@ -1,4 +1,4 @@
-/** Cluster and job status. Reads are stale, so they work without a leader. */
+/** Client for Nomad's cluster and job status. It uses stale reads, which work without a leader. */
 import { z } from "zod";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
@@ -24,7 +24,7 @@ export interface NomadJob {
   readonly version: number;
   readonly stopped: boolean;
   readonly periodic: boolean;
-  /** By group; a system job's groups have no count of their own. */
+  /** The task groups and their counts. The count does not apply to a system job. */
   readonly groups: readonly { readonly name: string; readonly count: number }[];
 }
 
@@ -33,7 +33,7 @@ export interface NomadTask {
   readonly state: "pending" | "running" | "dead";
   readonly failed: boolean;
   readonly restarts: number;
-  /** Its last event, or the out-of-memory kill after which it has not started again. */
+  /** The task's last event, or its out-of-memory kill if it has not restarted since. */
   readonly lastEvent: string;
 }
 
@@ -43,12 +43,12 @@ export interface NomadAllocation {
   readonly group: string;
   readonly version: number;
   readonly node: string;
-  /** What the scheduler wants: run, stop, evict. */
+  /** The scheduler's desired status: run, stop or evict. */
   readonly desired: string;
   readonly status: string;
   readonly tasks: readonly NomadTask[];
   readonly createdAt: number;
-  /** @default none */
+  /** Out-of-memory kills of the allocation's tasks. @default none */
   readonly oomKills?: readonly OomKill[];
 }
 
@@ -80,7 +80,7 @@ export class NomadClient {
     return z.string().parse(parseBody(response, "Nomad's leader")) || undefined;
   }
 
-  /** Servers as one of them sees the others; none is the leader while there is none. */
+  /** Lists the servers in the responding server's gossip pool, and marks the leader if there is one. */
   async servers(): Promise<NomadServer[]> {
     const leader = await this.leader();
     const { Members } = peersSchema.parse(await this.get("/v1/agent/members", "Nomad's servers"));
@@ -108,7 +108,7 @@ export class NomadClient {
     }));
   }
 
-  /** Ids of the jobs of the namespace, without the runs of periodic ones. */
+  /** Returns the IDs of the namespace's jobs, excluding child jobs of periodic ones. */
   async jobIds(): Promise<string[]> {
     return listSchema
       .parse(await this.get(`/v1/jobs?stale`, "Nomad's jobs"))
@@ -116,7 +116,7 @@ export class NomadClient {
       .map(({ ID }) => ID);
   }
 
-  /** When a job was created; undefined when there is none, or it has been updated since. */
+  /** Returns a job's creation time; undefined if the job does not exist, or has been updated since. */
   async createdAt(id: string): Promise<Date | undefined> {
     const found = await this.api.read(`/v1/job/${encodeURIComponent(id)}?stale`, `Nomad's job ${id}`);
     const job = z.object({ Version: z.number(), SubmitTime: z.number() }).optional().parse(found);
@@ -135,7 +135,7 @@ export class NomadClient {
     };
   }
 
-  /** Every allocation of the namespace that Nomad still knows. */
+  /** Lists the namespace's allocations that have not been garbage collected. */
   async allocations(): Promise<NomadAllocation[]> {
     const list = allocationsSchema.parse(
       await this.get(`/v1/allocations?stale&task_states=true`, "Nomad's allocations"),

@@ -1,6 +1,6 @@
 /**
- * Healthy nodes that lack a system job. Nomad does not reschedule it by itself
- * (docs/decisions/0011-system-jobs.md); the guardian does, where it runs.
+ * Finds healthy nodes on which a system job is not running. Nomad does not reschedule system jobs
+ * (docs/decisions/0011-system-jobs.md); the guardian does, if it is running.
  */
 import { z } from "zod";
 import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
@@ -9,7 +9,7 @@ import { formatTaskEvent, type Allocation } from "./schemas";
 
 export interface DeadAllocation {
   readonly job: string;
-  /** Undefined when Nomad knows of none there any more. */
+  /** The allocation's ID; undefined if Nomad has no allocation of the job on the node. */
   readonly id: string | undefined;
   readonly node: string;
   /** The cause of the failure, if Nomad reports one. */
@@ -23,7 +23,10 @@ const jobSchema = z.object({
   TaskGroups: z.array(z.object({ Constraints: z.array(constraintSchema).nullish() })).default([]),
 });
 
-/** By the registered job, not the environment file, which may name a data node that is not deployed yet. */
+/**
+ * Whether a constraint excludes the node. Reads the registered job, because the environment file may name a data node
+ * that is not deployed yet.
+ */
 function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): boolean {
   return TaskGroups.flatMap(({ Constraints }) => Constraints ?? []).some(
     ({ LTarget, Operand, RTarget }) => LTarget === "${node.unique.name}" && Operand === "!=" && RTarget === name,
@@ -46,10 +49,11 @@ export function stopCommand(namespace: string, allocation: string): string {
 }
 
 /**
- * The job's dead allocations; none when it is no system job, is stopped or is not deployed.
- * Down and ineligible nodes are skipped: they get their allocation when they return.
- * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too. @default all
- * @throws UnexpectedResponse when Nomad does not say, for example to a token that may not read
+ * Returns a system job's dead allocations; empty if the job is of another type, stopped or not deployed. Skips down and
+ * ineligible nodes, which get their allocation when they return.
+ * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too. @default
+ * all
+ * @throws UnexpectedResponse when a request fails, for example because the token lacks read access
  */
 export async function findDeadAllocations(
   nomad: NomadApi,

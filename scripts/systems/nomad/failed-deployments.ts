@@ -1,4 +1,4 @@
-/** Why a deployment of a job failed: version, allocation, what happened, and the check that it had to pass. */
+/** Explains a failed Nomad deployment with its job version, health checks, failed allocations and their task events. */
 import { z } from "zod";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadApi } from "./api";
@@ -18,7 +18,7 @@ export interface FailedDeployment {
   /** Nomad's status description, for example that it is rolling back. */
   readonly description: string;
   readonly images: readonly string[];
-  /** What had to pass, for example "GET /health of gvfx-api-alloc, every 5 s". */
+  /** The job's health checks, for example "GET /health of gvfx-api-alloc, every 5 s". */
   readonly checks: readonly string[];
   readonly allocations: readonly FailedAllocation[];
 }
@@ -45,7 +45,7 @@ const versionsSchema = z.object({
   ),
 });
 
-/** Events that say nothing about a failure. */
+/** Routine task event types, which do not help to explain a failure. */
 const ROUTINE: ReadonlySet<string> = new Set([
   "Received",
   "Task Setup",
@@ -54,12 +54,15 @@ const ROUTINE: ReadonlySet<string> = new Set([
   "Driver",
   "Killing",
 ]);
-/** A restarting allocation repeats its events; the last ones show the outcome. */
+/**
+ * Number of recent events shown per task. A restarting allocation repeats its events, and the last ones show the
+ * outcome.
+ */
 const MAX_EVENTS = 6;
 
 /**
- * The job's newest deployment, when it failed; undefined when it did not, or there is none.
- * @param since milliseconds since 1970: one that began earlier is another deploy's. @default any
+ * Returns the job's latest deployment if it failed; otherwise undefined.
+ * @param since ignore deployments that began before this time, in epoch milliseconds. @default no limit
  */
 export async function findFailedDeployment(
   nomad: NomadApi,
@@ -70,7 +73,7 @@ export async function findFailedDeployment(
     .parse((await nomad.read(`/v1/job/${job}/deployments?all=true`, `Nomad's deployments of ${job}`)) ?? [])
     .sort((a, b) => b.CreateIndex - a.CreateIndex);
   const [newest, before] = deployments;
-  // An auto-revert is a deployment of its own, of the next version, and hides the one that failed.
+  // An auto-revert creates a new deployment with the next job version, so the failed deployment is the previous one.
   const reverted =
     before?.Status === "failed" &&
     /rolling back/i.test(before.StatusDescription) &&
@@ -117,7 +120,7 @@ export async function findFailedDeployment(
   };
 }
 
-/** @param logs command that shows a job's logs, by job */
+/** Formats a failed deployment for the operator. @param logs returns the command that shows an allocation's logs */
 export function formatFailedDeployment(
   { job, version, description, images, checks, allocations }: FailedDeployment,
   logs: (job: string, allocation: string) => string,
@@ -135,7 +138,7 @@ export function formatFailedDeployment(
   ].join("\n");
 }
 
-/** Jobs that a Terraform run could not bring to health, by its output. */
+/** Extracts the names of the failed `nomad_job` resources from Terraform's output. */
 export function parseFailedJobs(output: string): string[] {
   return [...new Set([...output.matchAll(/with nomad_job\.([a-z0-9-]+),/g)].map(([, job]) => job))];
 }

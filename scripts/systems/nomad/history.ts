@@ -1,4 +1,7 @@
-/** Nomad's history. It keeps terminal allocations and deployments for three days, and ten events per node. */
+/**
+ * Reads past node events, allocations and deployments. Nomad keeps terminal allocations and deployments for three days,
+ * and ten events per node.
+ */
 import { z } from "zod";
 import { findOomKills, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadApi } from "./api";
@@ -15,7 +18,7 @@ export interface PastAllocation {
   readonly status: string;
   /** Time of the last update. */
   readonly changedAt: number;
-  /** Of each task, oldest first. */
+  /** Each task's start time, finish time and events. Events are ordered oldest first. */
   readonly tasks: readonly {
     readonly startedAt: number | undefined;
     readonly finishedAt: number | undefined;
@@ -33,7 +36,7 @@ export interface PastDeployment {
 
 export interface NomadHistory {
   readonly nodes: readonly { readonly name: string; readonly events: readonly PastEvent[] }[];
-  /** Of jobs that run until they are stopped. */
+  /** Allocations of service and system jobs. */
   readonly allocations: readonly PastAllocation[];
   readonly deployments: readonly PastDeployment[];
   /** Out-of-memory kills in all jobs, including batch jobs. @default none */
@@ -46,7 +49,7 @@ const toMilliseconds = (nanoseconds: number) => Math.floor(nanoseconds / 1e6);
 
 const nodeSchema = z.object({
   Status: z.string(),
-  /** In seconds. */
+  /** Time of the last status update, in epoch seconds. */
   StatusUpdatedAt: z.number(),
   Events: z.array(z.object({ Message: z.string(), Timestamp: z.string().transform((text) => Date.parse(text)) })),
 });
@@ -59,7 +62,7 @@ export async function readNomadHistory(api: NomadApi): Promise<NomadHistory> {
         nodesSchema.parse(found).map(async ({ ID, Name }) => {
           const node = nodeSchema.parse(await api.read(`/v1/node/${ID}?stale`, `Nomad's node ${Name}`));
           const events = node.Events.map(({ Message, Timestamp }) => ({ at: Timestamp, what: Message }));
-          // A machine that has started again is ready without an event that says so.
+          // Nomad records no event when a restarted node becomes ready, so add one.
           if (node.Status === "ready") events.push({ at: node.StatusUpdatedAt * 1_000, what: "Node reregistered" });
           return { name: Name, events };
         }),

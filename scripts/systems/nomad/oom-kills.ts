@@ -1,4 +1,4 @@
-/** Recent out-of-memory kills, including those of tasks that run again. */
+/** Reports recent out-of-memory kills, including those of tasks that have since restarted. */
 import { Duration } from "../../../contracts/units";
 import { formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadAllocation } from "./client";

@@ -31,9 +31,9 @@ const peersSchema = z.object({ Servers: z.array(z.object({ ID: z.string(), Node:
 const stubsSchema = z.array(z.object({ ID: z.string() }));
 const statusSchema = z.object({ Status: z.string() });
 
-/** The duration of an election, plus a margin. */
+/** How long to retry without a leader: the duration of an election, plus a margin. */
 const ELECTION_TIMEOUT = Duration.seconds(30);
-/** Longer than any job that a drill moves takes to stop. */
+/** Longer than the shutdown time of any job that a drill drains. */
 const DRAIN_DEADLINE = Duration.minutes(2);
 
 export class NomadOperator {
@@ -43,13 +43,13 @@ export class NomadOperator {
     this.api = new NomadApi({ leaderTimeout: ELECTION_TIMEOUT, ...endpoint });
   }
 
-  /** Undefined when there is none of that name, or it was purged. */
+  /** Returns a job's specification; undefined if it does not exist or was purged. */
   async job(id: string): Promise<RegisteredJob | undefined> {
     const response = await this.api.send(`/v1/job/${id}`);
     return response.status === 404 ? undefined : (this.read(response, `job ${id}`) as RegisteredJob);
   }
 
-  /** @throws UnexpectedResponse with Nomad's explanation */
+  /** Registers a job, starting it if it was stopped. @throws UnexpectedResponse with Nomad's explanation */
   async register(job: RegisteredJob): Promise<void> {
     await this.call(`registering ${job.ID}`, "/v1/jobs", "PUT", { Job: { ...job, Stop: false } });
   }
@@ -60,7 +60,7 @@ export class NomadOperator {
     if (response.status !== 404) this.read(response, `stopping ${id}`);
   }
 
-  /** @throws UnexpectedResponse with Nomad's explanation */
+  /** Sets a task group's count. @throws UnexpectedResponse with Nomad's explanation */
   async scale(id: string, group: string, count: number): Promise<void> {
     await this.call(`scaling ${id}`, `/v1/job/${id}/scale`, "PUT", {
       Count: count,
@@ -98,7 +98,7 @@ export class NomadOperator {
       .map(({ ID, JobID, NodeName }) => ({ id: ID, job: JobID, node: NodeName }));
   }
 
-  /** Allocations of a job that Nomad wants to run, whether or not they do. */
+  /** Returns a job's non-terminal allocations with desired status "run", and whether each is actually running. */
   async desiredAllocations(id: string): Promise<readonly { readonly id: string; readonly runs: boolean }[]> {
     const all = allocationsSchema.parse(await this.call(`allocations of ${id}`, `/v1/job/${id}/allocations`));
     return all
@@ -131,7 +131,7 @@ export class NomadOperator {
   async batchStatus(id: string): Promise<"pending" | "complete" | "failed"> {
     const job = statusSchema.parse(await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}`));
     if (job.Status !== "dead") return "pending";
-    // Read after the job's status: by now its allocations have ended, too.
+    // Read the allocations after the job's status, so that they are known to have ended too.
     const allocations = allocationsSchema.parse(
       await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}/allocations`),
     );
@@ -144,7 +144,7 @@ export class NomadOperator {
       ?.Status;
   }
 
-  /** Names of Nomad's servers by raft id, and which leads. */
+  /** Lists the Raft peers with their IDs and names, and marks the leader. */
   async servers(): Promise<readonly { readonly id: string; readonly name: string; readonly leader: boolean }[]> {
     return peersSchema
       .parse(await this.call("Nomad's servers", "/v1/operator/raft/configuration"))
@@ -155,7 +155,7 @@ export class NomadOperator {
     await this.call("moving Nomad's leadership", `/v1/operator/raft/transfer-leadership?id=${raftId}`, "PUT", {});
   }
 
-  /** Moves everything but system jobs off a node, and lets nothing new on it. */
+  /** Drains all allocations except those of system jobs from a node, and marks it ineligible. */
   async drain(node: string): Promise<void> {
     await this.setDrain(node, {
       DrainSpec: { Deadline: DRAIN_DEADLINE.nanoseconds, IgnoreSystemJobs: true },
@@ -163,12 +163,12 @@ export class NomadOperator {
     });
   }
 
-  /** Ends a drain, and lets allocations on the node again. */
+  /** Cancels a node's drain and marks it eligible. */
   async open(node: string): Promise<void> {
     await this.setDrain(node, { DrainSpec: null, MarkEligible: true });
   }
 
-  /** Makes nodes eligible that a killed drill left draining or ineligible. @returns their names */
+  /** Restores eligibility to nodes that an interrupted drill left draining or ineligible. @returns their names */
   async openClosed(names: readonly string[]): Promise<readonly string[]> {
     const nodes = nodesSchema.parse(await this.call("Nomad's nodes", "/v1/nodes?stale"));
     const closed = nodes
@@ -200,7 +200,7 @@ export class NomadOperator {
     return node.ID;
   }
 
-  /** @throws UnexpectedResponse with Nomad's explanation */
+  /** Parses a response body. @throws UnexpectedResponse with Nomad's explanation */
   private read(response: HttpResponse, what: string): unknown {
     const explanation = response.status >= 400 && response.text.trim().slice(0, 300);
     if (explanation) throw new UnexpectedResponse(response.status, what, explanation);

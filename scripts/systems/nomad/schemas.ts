@@ -68,6 +68,6 @@ export type Deployment = z.output<typeof deploymentSchema>;
 export const variableSchema = z.object({ Items: z.record(z.string(), z.string()) });
 
 export function formatTaskEvent({ Type, DisplayMessage }: z.output<typeof eventSchema>): string {
-  // Nomad lists several errors on lines of their own, which would break a table.
+  // Join the lines of a multi-error message, which would otherwise break a table.
   return [Type, DisplayMessage?.replace(/\s*\n\s*/g, " ").trim()].filter(Boolean).join(": ");
 }

@@ -16,7 +16,10 @@ import {
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 
-/** Nomad refuses a variable without items, and a template waits for a missing variable. */
+/**
+ * Dummy item for a path without secrets. Nomad rejects a variable without items, and a template blocks on a missing
+ * variable.
+ */
 const PLACEHOLDER = "PLACEHOLDER";
 /** Nomad's limit for the keys and values of one variable. */
 const MAX_BYTES = 64 * 1_024;
@@ -32,7 +35,7 @@ export class NomadSecretStore implements SecretStore {
   }
 
   async read(path: string): Promise<StoredSecret | undefined> {
-    // A restore reads its keys while the data node, often the first server, is lost.
+    // Use a hedged request: a restore reads its keys while the data node, often the first server, is down.
     const response = await this.api.send(`/v1/var/${secretVariable(path)}`, { hedged: true });
     if (response.status === 404) return undefined;
     if (response.status === 403) throw await this.explainDenial(path, "read");
@@ -55,7 +58,10 @@ export class NomadSecretStore implements SecretStore {
       throw new SecretConflict(WITHOUT_VAULT, path);
   }
 
-  /** @param index the variable's expected ModifyIndex; 0 if it must not exist @returns false when it is another */
+  /**
+   * Writes a variable with check-and-set. @param index its expected ModifyIndex; 0 if it must not exist @returns false
+   * on a conflict
+   */
   private async put(path: string, variable: string, items: SecretFields, index: number): Promise<boolean> {
     const response = await this.api.send(`/v1/var/${variable}?cas=${index}`, {
       method: "PUT",
@@ -67,7 +73,10 @@ export class NomadSecretStore implements SecretStore {
     return true;
   }
 
-  /** Nomad answers 403 both to an unknown token and to one that lacks a right. */
+  /**
+   * Returns the error for a 403 response. Looks up the token, because Nomad returns 403 both for an unknown token and
+   * for a missing permission.
+   */
   private async explainDenial(path: string, operation: "read" | "write"): Promise<Error> {
     const { status } = await this.api.send("/v1/acl/token/self");
     if (status !== 403 && status !== 404) return new SecretDenied(WITHOUT_VAULT, path, operation);

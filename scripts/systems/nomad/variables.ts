@@ -6,7 +6,7 @@ import { variableSchema } from "./schemas";
 
 export type VariableItems = Readonly<Record<string, string>>;
 
-/** Variables read at once. */
+/** Number of variables read concurrently. */
 const READ_CONCURRENCY = 8;
 
 export class NomadVariables {
@@ -16,7 +16,7 @@ export class NomadVariables {
     this.api = new NomadApi(endpoint);
   }
 
-  /** Paths below a folder, sorted; without one, all. */
+  /** Lists the variable paths below a folder, sorted; all paths if no folder is given. */
   async list(folder?: string): Promise<string[]> {
     const response = await this.send("GET", `/v1/vars?prefix=${folder === undefined ? "" : `${folder}/`}`);
     return z
@@ -26,13 +26,13 @@ export class NomadVariables {
       .sort();
   }
 
-  /** @throws Error also when there is none */
+  /** Returns a variable's items. @throws Error when the request fails or the variable does not exist */
   async read(path: string): Promise<VariableItems> {
     const response = await this.send("GET", `/v1/var/${path}`);
     return variableSchema.parse(json(this.requireSuccess(response, `reading ${path}`), "Nomad's variable")).Items;
   }
 
-  /** In the order of the paths. */
+  /** Reads several variables, and returns their items in the order of `paths`. */
   async readAll(paths: readonly string[]): Promise<VariableItems[]> {
     const read: VariableItems[] = [];
     for (let at = 0; at < paths.length; at += READ_CONCURRENCY)
@@ -53,9 +53,9 @@ export class NomadVariables {
   }
 
   /**
-   * Takes a variable's lock, and writes its items.
-   * @param ttl as Nomad writes durations, at least 10 s (nomad/structs/variables.go, minVariableLockTTL)
-   * @returns false when another holder has it
+   * Acquires a variable's lock, and writes its items.
+   * @param ttl a Go duration of at least 10 s (nomad/structs/variables.go, minVariableLockTTL)
+   * @returns false when another holder has the lock
    */
   async lock(
     path: string,
@@ -73,18 +73,18 @@ export class NomadVariables {
     return true;
   }
 
-  /** @returns whether the lock is still that one */
+  /** Renews a variable's lock. @returns whether `id` still holds the lock */
   async renew(path: string, id: string): Promise<boolean> {
     return this.updateLock("lock-renew", path, id);
   }
 
-  /** Leaves the items as they are. @returns whether the lock was that one */
+  /** Releases a variable's lock without changing its items. @returns whether `id` held the lock */
   async release(path: string, id: string): Promise<boolean> {
     return this.updateLock("lock-release", path, id);
   }
 
   private async updateLock(operation: string, path: string, id: string): Promise<boolean> {
-    // Without items: Nomad refuses a release that has any.
+    // Send no items: Nomad rejects a lock release that includes any.
     const response = await this.send("PUT", `/v1/var/${path}?${operation}`, { Path: path, Lock: { ID: id } });
     if (response.status === 409 || response.status === 404) return false;
     this.requireSuccess(response, `the lock ${path}`);

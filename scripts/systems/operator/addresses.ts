@@ -1,11 +1,11 @@
-/** Where the operator's commands reach Consul, Nomad and Vault: the environment's addresses, and the CLIs' standard variables. */
+/** Resolves the addresses of Consul, Nomad and Vault from the environment file and the CLIs' standard variables. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { Variables } from "../../command/io";
 import { readBoolean, readVariable, refuseVariable } from "../client-variables";
 
 const UNIX = "unix://";
-/** They reroute or change Vault's requests. */
+/** Vault CLI variables that are rejected, because they would reroute or alter requests. */
 const UNSUPPORTED_FOR_VAULT: readonly string[] = [
   "VAULT_AGENT_ADDR",
   "VAULT_HTTP_PROXY",
@@ -21,7 +21,7 @@ export interface ConsulRoute {
   readonly socketPath?: string;
 }
 
-/** CONSUL_HTTP_ADDR, for example a tunnel, replaces all other addresses. */
+/** Returns Consul's addresses. CONSUL_HTTP_ADDR, which may point to a tunnel, replaces those of the environment. */
 export function resolveConsulRoute(env: Environment, variables: Variables): ConsulRoute {
   const { consul } = env;
   refuseConsulTenancy(variables);
@@ -46,7 +46,9 @@ export function resolveConsulRoute(env: Environment, variables: Variables): Cons
   );
 }
 
-/** For requests to `consul.address` itself, such as doctor's and Terraform's. */
+/**
+ * Rejects Consul variables that conflict with direct requests to `consul.address`, such as doctor's and Terraform's.
+ */
 export function requireUsableConsulAddress(env: Environment, variables: Variables): void {
   refuseConsulTenancy(variables);
   refusePlainConsul(env, variables);
@@ -67,7 +69,10 @@ function refusePlainConsul({ consul }: Environment, variables: Variables): void 
     );
 }
 
-/** Any app node answers for the cluster. NOMAD_ADDR is tried first; the environment's CA tells another cluster apart. */
+/**
+ * Returns the Nomad addresses to try: NOMAD_ADDR, `nomad.address`, then every app node. A different cluster fails
+ * verification against the environment's CA.
+ */
 export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: Variables): string[] {
   const given = readVariable(variables, "NOMAD_ADDR");
   if (given && !(given.startsWith("https://") && URL.canParse(given)))
@@ -85,7 +90,10 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
   ];
 }
 
-/** VAULT_ADDR must name the environment's Vault: the jobs would never read a secret that was written to another. */
+/**
+ * Returns Vault's address. VAULT_ADDR must refer to the environment's Vault, because jobs would never see a secret
+ * written elsewhere.
+ */
 export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: Variables): string {
   for (const name of UNSUPPORTED_FOR_VAULT) if (readVariable(variables, name)) refuseVariable(name, "is not supported");
   if (readBoolean(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");

@@ -24,7 +24,7 @@ import {
 } from "./addresses";
 import { localOutput } from "./local-state";
 
-/** A worker answers from memory; one that is cut off must not hold up the rest. */
+/** Short, because a worker serves its state from memory, and an unreachable one must not delay the others. */
 const STATE_TIMEOUT = Duration.seconds(3);
 
 export function connectAsOperator(
@@ -109,7 +109,10 @@ function nomadToken(env: Environment, role: NomadRole, variables: Variables): st
   );
 }
 
-/** The environment's own file comes first: it is committed, and says the same to everybody. */
+/**
+ * Returns Nomad's CA certificate. Prefers the environment's CA file, which is committed and therefore the same for
+ * every operator.
+ */
 function readNomadCa(env: Environment, variables: Variables, readFile: (path: string) => string): string {
   const ca =
     authorityOf(env) ?? readProductCa("NOMAD", variables, readFile) ?? localOutput(env, "foundation", "nomad-ca");

@@ -1,4 +1,4 @@
-/** Where an operator finds an environment's pages and APIs. */
+/** Formats the URLs of an environment's UIs and APIs for an operator. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { serviceName } from "../../../contracts/services";
@@ -31,7 +31,10 @@ export function formatOperatorEndpoints(env: Environment): string {
   ]).join("\n");
 }
 
-/** Addresses only: an exported token would override the least privileged one that each command picks. */
+/**
+ * Returns shell exports for the Nomad, Consul and Vault CLIs. Omits tokens, which would override the least privileged
+ * token that each command selects.
+ */
 export function operatorExports({ nomad, consul, vault }: Environment): string {
   return [
     ["NOMAD_ADDR", nomad.address],

@@ -2,7 +2,9 @@
 import type { Environment } from "../../../environments/schema";
 import { stackOutputs } from "../lab/credentials";
 
-/** Undefined when the state is remote, or the stack is not deployed. */
+/**
+ * Returns a string output from a stack's local state; undefined if the state is remote, or the stack is not deployed.
+ */
 export function localOutput(env: Environment, stack: string, name: string): string | undefined {
   const value = env.backend.kind === "local" ? stackOutputs(env, stack)?.[name]?.value : undefined;
   return typeof value === "string" ? value : undefined;

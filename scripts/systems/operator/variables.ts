@@ -4,10 +4,10 @@ import { terraformToken } from "../terraform/token";
 import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress } from "./addresses";
 import { localOutput } from "./local-state";
 
-/** What a process is given besides its own variables; undefined removes one. */
+/** Environment variables to add to a child process; undefined unsets an inherited one. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Outputs of foundation that hold the Nomad token that a stack is deployed with. */
+/** For each stack, the foundation output that holds the Nomad token to deploy it with. */
 const NOMAD_TOKENS: Readonly<Record<string, string>> = {
   "data-plane": "deployer-token",
   app: "deployer-token",
@@ -15,8 +15,8 @@ const NOMAD_TOKENS: Readonly<Record<string, string>> = {
 };
 
 /**
- * A stack says where its cluster is. The same by a variable, which gvfx's other commands are given, would be taken
- * instead, and NOMAD_CACERT is refused beside the stack's own CA ("ca_pem conflicts with ca_file").
+ * Base environment for Terraform. Unsets the Nomad connection variables used by other gvfx commands: they would
+ * override the stack's provider settings, and NOMAD_CACERT conflicts with its CA ("ca_pem conflicts with ca_file").
  */
 const OPERATOR: Variables = {
   CHECKPOINT_DISABLE: "1",
@@ -27,7 +27,10 @@ const OPERATOR: Variables = {
   NOMAD_NAMESPACE: undefined,
 };
 
-/** An operator's credentials are those of this process; a Nomad token that is not among them is foundation's, where its state is available. */
+/**
+ * Returns Terraform's environment variables for a stack. Credentials are inherited from this process; without
+ * NOMAD_TOKEN, the token comes from foundation's local state.
+ */
 export function operatorVariables(env: Environment, stack: string): Variables {
   // The providers would ignore or misapply these variables. Refusing them here stops a first deploy before any change.
   if (stack === "foundation" || stack === "cutover") requireUsableConsulAddress(env, process.env);

@@ -1,4 +1,4 @@
-/** Which program runs the stacks. */
+/** Selects the Terraform executable. */
 import type { Variables } from "../../command/io";
 
 /** As in cdktf's own CLI, TERRAFORM_BINARY_NAME selects another name or path, such as `tofu`. */

@@ -1,4 +1,7 @@
-/** States that an environment kept in files before HCP Terraform. While one is there, its workspace must not begin empty: everything would be made a second time. */
+/**
+ * Finds local state files from before an environment moved to HCP Terraform. While one exists, its workspace must not
+ * start with an empty state, or every resource would be created again.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import * as z from "zod";
@@ -17,7 +20,7 @@ export interface FormerState {
   readonly file: string;
 }
 
-/** What the name of a state's file ends with once its workspace has the state. */
+/** Suffix added to a state file's name after it has been uploaded to its workspace. */
 export const MOVED = ".moved";
 
 const localSchema = z.object({ type: z.literal("local"), config: z.object({ path: z.string() }) });
@@ -26,7 +29,10 @@ const emptyStateSchema = z.object({
   outputs: z.object({}).strict().optional(),
 });
 
-/** Folders that may have a stack's former state: the one that Terraform remembers, and the one that this repository's environments have. */
+/**
+ * Returns the folders that may hold a stack's old local state: that of the last initialized backend, and this
+ * repository's default.
+ */
 function foldersOf(env: Environment, stack: string): string[] {
   const outdir = outputFolder(env.name);
   const { data } = localSchema.safeParse(rememberedBackend(outdir, stack));
@@ -34,7 +40,7 @@ function foldersOf(env: Environment, stack: string): string[] {
   return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
 }
 
-/** @param folder where else to search. @default nowhere */
+/** Returns each stack's non-empty local state file, if it has one. @param folder an additional folder to search */
 export function findFormerStates(env: Environment, folder?: string): FormerState[] {
   return STACK_IDS.flatMap((stack) => {
     const files = [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)].map((at) =>
@@ -47,7 +53,10 @@ export function findFormerStates(env: Environment, folder?: string): FormerState
   });
 }
 
-/** What Terraform and a move have left of former states: copies, with every secret that was in them. @param folder where else to search. @default nowhere */
+/**
+ * Lists the state files and backups left by Terraform and by a state move. They still contain secrets. @param folder an
+ * additional folder to search
+ */
 export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
   const copies = STACK_IDS.flatMap((stack) =>
     [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)]
@@ -62,8 +71,9 @@ export function findLeftoverStateFiles(env: Environment, folder?: string): strin
 }
 
 /**
- * @param stack the only one to check. @default all
- * @throws Error that names the command by which states are moved
+ * Refuses to use HCP Terraform while local state files have not been moved to it.
+ * @param stack the only stack to check. @default all
+ * @throws Error that names the command for moving the states
  */
 export function requireExistingState(env: Environment, stack?: string): void {
   if (env.backend.kind !== "hcp") return;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A resource or data source; `//` is what cdktf says about it. */
+/** A resource or data source block. `//` holds cdktf's metadata. */
 export interface TerraformBlock {
   readonly "//"?: { readonly metadata?: { readonly path?: string; readonly uniqueId?: string } };
   readonly lifecycle?: { readonly prevent_destroy?: boolean; readonly precondition?: readonly unknown[] };
@@ -24,7 +24,7 @@ export interface TerraformJson {
 }
 
 export interface SynthesizedStack {
-  /** Stacks that are deployed before it. */
+  /** IDs of the stacks that must be deployed before this one. */
   readonly dependencies: readonly string[];
   readonly terraform: TerraformJson;
 }

@@ -1,4 +1,4 @@
-/** Nomad as a deploy sees it: with the token and the CA that the deploy itself has. */
+/** Queries Nomad during a deploy, using the deploy's own token and CA. */
 import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
@@ -8,7 +8,10 @@ import { stackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
-/** @returns undefined where neither a token nor the CA is available: then Terraform alone tells how a deploy goes */
+/**
+ * Returns a Nomad client with the stack's deploy token; undefined if the token or the CA is unavailable, in which case
+ * only Terraform reports progress.
+ */
 export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
   const token = { ...process.env, ...stackVariables(env, stack) }.NOMAD_TOKEN;
   const ca = findNomadCa(env);
@@ -24,8 +27,8 @@ function findNomadCa(env: Environment): string | undefined {
 }
 
 /**
- * Adds the cause to a failed apply. The provider only reports that a deployment failed; Nomad knows why.
- * @param began milliseconds since 1970; an older deployment is another deploy's
+ * Adds the cause from Nomad to the error of a failed apply, because the provider reports only that a deployment failed.
+ * @param began start of the apply in epoch milliseconds; older deployments are ignored
  */
 export async function explainApplyError(
   env: Environment,

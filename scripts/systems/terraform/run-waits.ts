@@ -1,6 +1,9 @@
 /** Reports why an HCP Terraform run is waiting. It may wait forever, and Terraform's output is hidden during a plan. */
 
-/** Terraform's message, with its cause and fix. Every run prints the first "to start". */
+/**
+ * Patterns of Terraform's waiting messages, each with its cause and fix. The "to start" pattern requires an elapsed
+ * time, because every run prints that message once.
+ */
 const WAITS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^Waiting for the manually locked workspace/, "the workspace is locked; unlock it there, when nothing needs it"],
   [

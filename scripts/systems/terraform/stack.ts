@@ -1,4 +1,7 @@
-/** Terraform in a synthesized stack's folder, for every caller: initialized once for the stack's providers and state, and planned without a lock. */
+/**
+ * Shared Terraform operations on a synthesized stack's folder: `init`, skipped while providers and backend are
+ * unchanged, and lock-free plans.
+ */
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -8,28 +11,36 @@ import { terraformBinary } from "./binary";
 /** Runs Terraform in a stack's folder. @throws RunFailed when its status is not accepted */
 export type RunTerraform = (args: readonly string[], accept: readonly number[]) => Promise<RunResult>;
 
-/** "-upgrade": the stack names each provider's exact version, and the folder may still lock that of an earlier release. */
+/**
+ * Arguments of `terraform init`. "-upgrade" is needed because the lock file may hold an earlier release's provider
+ * versions; the stack pins exact ones.
+ */
 export const INIT = ["init", "-input=false", "-no-color", "-upgrade"] as const;
-/** "-lock=false": a plan changes nothing, and must not block a deploy. */
+/**
+ * Arguments of `terraform plan`. It takes no state lock, because a plan changes nothing and must not block a deploy.
+ */
 export const PLAN = ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"] as const;
 export const APPLY = ["apply", "-auto-approve", "-input=false", "-no-color"] as const;
 
 export interface ApplyOptions {
   /** Addresses of resources that are destroyed and recreated, as if they were tainted. @default none */
   readonly replace?: readonly string[];
-  /** Addresses of the only resources to deploy, with what they need. @default all */
+  /** Addresses of the only resources to apply, along with their dependencies. @default all */
   readonly targets?: readonly string[];
 }
 
-/** Arguments of an apply for what was chosen. */
+/** Returns the `-replace` and `-target` arguments for an apply. */
 export function applyArguments({ replace = [], targets = [] }: ApplyOptions): string[] {
   return [...replace.map((address) => `-replace=${address}`), ...targets.map((address) => `-target=${address}`)];
 }
 
-/** Status of a plan that would change something. */
+/** Exit status of `terraform plan -detailed-exitcode` when there are changes. */
 export const CHANGES = 2;
 
-/** Initializes where the program, the providers or the state differ from before: OpenTofu locks other providers than Terraform. @param folder of the stack */
+/**
+ * Calls `init` if the executable, providers or backend have changed since the last time. The executable matters because
+ * OpenTofu locks different providers than Terraform. @param folder the stack's folder
+ */
 export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
   const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };
   const wanted = createHash("sha256")
@@ -47,10 +58,11 @@ function markerIn(folder: string): string {
 }
 
 /**
- * Saves a stack's plan in a file that only its user may read: it can hold secrets. Without a change there may be no file.
- * @param options of `terraform plan`
- * @returns as `terraform show -json` has it; undefined when an apply would do nothing
- * @throws RunFailed when there is no plan
+ * Saves a stack's plan in a file that only its owner can read, because it may hold secrets. The file may be absent if
+ * there are no changes.
+ * @param options extra arguments for `terraform plan`
+ * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
+ * @throws RunFailed when planning fails
  */
 export async function savePlan(
   terraform: RunTerraform,
@@ -60,7 +72,7 @@ export async function savePlan(
   const path = resolve(file);
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   rmSync(path, { force: true });
-  // Made before Terraform writes into it: other users may never read it.
+  // Create the file with mode 0600 before Terraform writes to it, so that it is never readable by others.
   writeFileSync(path, "", { mode: 0o600 });
   const { status } = await terraform([...PLAN, ...options, `-out=${path}`], [0, CHANGES]);
   chmodSync(path, 0o600);

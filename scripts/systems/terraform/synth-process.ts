@@ -6,9 +6,9 @@ import { SOURCES } from "../../../environments/place";
 import { run, RunFailed } from "../run";
 
 /**
- * Reads the checkout and the environment's file as they are now.
- * @param name of an environment that this process has loaded
- * @throws Error with the synth's own message, for example when a guardrail is broken
+ * Synthesizes the stacks in a child process, which reloads the sources and the environment file from disk.
+ * @param name an environment that this process has loaded
+ * @throws Error with the synth's own message, for example when a guardrail is violated
  */
 export async function synthesizeInChild(name: string): Promise<void> {
   try {

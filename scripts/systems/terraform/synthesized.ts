@@ -1,4 +1,6 @@
-/** The synthesized stacks of an environment, in its output folder: rewritten only when what goes into them has changed. */
+/**
+ * Synthesizes an environment's stacks into its output folder, reusing the previous output if the inputs are unchanged.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,15 +13,17 @@ import { readSynthesized, type SynthesizedStack } from "./manifest";
 
 export interface Synthesized {
   readonly stacks: Readonly<Record<string, SynthesizedStack>>;
-  /** How many guardrails hold. */
+  /** Number of guardrails that passed. */
   readonly held: number;
 }
 
 const recordSchema = z.object({ inputs: z.string(), texts: z.string(), held: z.number() });
 
 /**
- * @param sources hash of all the sources that run, by which stacks of an earlier time are known to be those of now. @default unknown
- * @throws Error when a guardrail is broken
+ * Synthesizes the stacks, unless the cached output is up to date.
+ * @param sources hash of the running source code, used in the cache key. @default GVFX_BUNDLE; without a hash, nothing
+ * is cached
+ * @throws Error when a guardrail is violated
  */
 export async function synthesizeCached(
   environment: Environment,
@@ -44,7 +48,7 @@ export async function synthesizeCached(
   if (known && known.inputs === inputs && known.texts === texts())
     return { stacks: readSynthesized(folder), held: known.held };
 
-  // Loaded only here: cdktf takes longer to load than all else.
+  // Import lazily: cdktf takes longer to load than everything else combined.
   const { guardrailCount, synthesizeInPlace } = await import("../../../synth");
   synthesizeInPlace(environment);
   const held = guardrailCount();
@@ -55,7 +59,7 @@ export async function synthesizeCached(
   return { stacks: readSynthesized(folder), held };
 }
 
-/** What a synth reads besides the sources and the environment. */
+/** Returns the files that a synth reads besides the sources and the environment. */
 function filesOf({ nomad, images }: Environment): string[] {
   return [nomad.rotationFile, nomad.authorityFile, ...(images.lockFile === undefined ? [] : [images.lockFile])];
 }

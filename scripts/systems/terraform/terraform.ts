@@ -1,4 +1,4 @@
-/** Terraform in an environment's synthesized stacks, an operator's and the lab's alike. */
+/** Runs Terraform on the synthesized stacks of a real environment or a lab. */
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { z } from "zod";
@@ -22,22 +22,22 @@ import { synthesizeCached } from "./synthesized";
 import { stackVariables } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
-/** In a lab the machines are a stack too. */
+/** A platform stack, or the extra "lab" stack that creates a lab's machines. */
 export type AnyStackId = StackId | "lab";
 
-/** An interrupted run holds the state's lock until its providers have stopped. */
+/** Waits for the state lock, which an interrupted run holds until its providers have stopped. */
 const LOCK_WAIT = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
 
-/** What a command needs that deploys some of the stacks itself. */
+/** The Terraform operations needed by a command that deploys stacks itself. */
 export type Deployer = Pick<
   Terraform,
   "synthesize" | "hasChanges" | "apply" | "addresses" | "deployed" | "outputs" | "commandIn" | "gvfx"
 >;
 
 export class Terraform {
-  /** For messages: how a person types gvfx for the environment. */
+  /** The command line that invokes gvfx for this environment, for messages. */
   readonly gvfx: string;
 
   constructor(private readonly env: Environment) {
@@ -48,12 +48,12 @@ export class Terraform {
     return join(outputFolder(this.env.name), "stacks", stack);
   }
 
-  /** For messages: how a person runs Terraform in the stack. */
+  /** Returns the command line that runs Terraform in a stack's folder, for messages. */
   commandIn(stack: AnyStackId): string {
     return `${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
-  /** Writes the stacks as the environment and its files say now. */
+  /** Synthesizes the stacks from the current environment and its files. */
   async synthesize(): Promise<void> {
     await synthesizeCached(this.env);
   }
@@ -70,7 +70,7 @@ export class Terraform {
       .sort();
   }
 
-  /** Downloads or links providers; nothing to do while the stack requires the same ones. */
+  /** Runs `terraform init` for a stack, unless it is already initialized with the same providers. */
   async init(stack: AnyStackId): Promise<void> {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
@@ -79,7 +79,7 @@ export class Terraform {
 
   private async prepare(stack: AnyStackId): Promise<void> {
     requireExistingState(this.env, stack);
-    // The state may have been restored since the last synth.
+    // Clear any plan refusal: the state may have been restored since the last synth.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
@@ -97,9 +97,10 @@ export class Terraform {
   }
 
   /**
-   * Saves the plan of a deploy in a file, for {@link applyPlan}.
-   * @param options.refresh whether to read the real resources; if not, the stack's text is compared with its state. @default true
-   * @returns as `terraform show -json` has it; undefined when it would do nothing
+   * Saves a stack's plan to a file, for {@link applyPlan}.
+   * @param options.refresh whether to read the real resources; if not, the configuration is compared only with the
+   * state. @default true
+   * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
    */
   async plan(
     stack: AnyStackId,
@@ -110,7 +111,7 @@ export class Terraform {
     return savePlan((args, accept) => this.terraform(stack, args, { accept }), file, refresh ? [] : ["-refresh=false"]);
   }
 
-  /** What a saved plan would do, as `terraform show -json` has it. */
+  /** Returns a saved plan as printed by `terraform show -json`. */
   async show(stack: AnyStackId, file: string): Promise<unknown> {
     return JSON.parse((await this.runReadOnly(stack, ["show", "-json", resolve(file)])).output) as unknown;
   }
@@ -124,7 +125,8 @@ export class Terraform {
   /** Applies without a plan review, for commands that know what they change. */
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
-    // An interrupt waits until the apply is done: a resource that is being replaced is gone in between.
+    // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
+    // recreated.
     await this.change(stack, [...APPLY, LOCK_WAIT, ...applyArguments(options)], {
       onLine: options.onLine,
       finish: true,
@@ -143,7 +145,7 @@ export class Terraform {
     await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_WAIT], { onLine });
   }
 
-  /** Addresses of what is deployed; none before the first deploy. */
+  /** Returns the resource addresses in a stack's state; empty before the first deploy. */
   async deployed(stack: AnyStackId): Promise<readonly string[]> {
     try {
       return (await this.runReadOnly(stack, ["state", "list"])).output.split("\n").filter((line) => line !== "");
@@ -153,7 +155,7 @@ export class Terraform {
     }
   }
 
-  /** Texts among the outputs of a deployed stack, sensitive ones too. */
+  /** Returns a deployed stack's string outputs, including sensitive ones. */
   async outputs(stack: AnyStackId): Promise<Readonly<Record<string, string>>> {
     const outputs = outputsSchema.parse(JSON.parse((await this.runReadOnly(stack, ["output", "-json"])).output));
     return Object.fromEntries(

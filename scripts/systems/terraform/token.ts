@@ -2,12 +2,18 @@
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-/** @param hostname "app.terraform.io", or that of an Enterprise installation */
+/**
+ * Returns the name of the TF_TOKEN_ variable that Terraform reads for a host. @param hostname "app.terraform.io", or
+ * that of an Enterprise installation
+ */
 export function hostTokenVariable(hostname: string): string {
   return `TF_TOKEN_${hostname.replace(/-/g, "__").replace(/\./g, "_")}`;
 }
 
-/** The token under Terraform's name. A pipeline does not know the environment's host, so it sets TFE_TOKEN. */
+/**
+ * Returns the token as the host's TF_TOKEN_ variable. Falls back to TFE_TOKEN, which a CI pipeline can set without
+ * knowing the host.
+ */
 export function terraformToken(hostname: string, variables: Variables): Variables {
   const name = hostTokenVariable(hostname);
   const token = variables[name] || variables.TFE_TOKEN;

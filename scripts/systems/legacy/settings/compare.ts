@@ -1,4 +1,4 @@
-/** Compares the settings in legacy's env files with those that the platform gives the app. Pure. */
+/** Compares the settings in legacy's env files with those that the platform gives the app. Performs no I/O. */
 import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
 import { ENV_CONTRACT, REFUSED_IN_PRODUCTION, valueError, type EnvEntry } from "../../../../contracts/env";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
@@ -19,19 +19,25 @@ type Section = keyof Environment["tuning"];
 /** Why legacy's value cannot be copied to the environment file. */
 export type Obstacle = "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
 
-/** Safe to print and to store: it holds no value that looks like a secret. */
+/**
+ * A setting that differs between legacy and the platform. Safe to print and store: values that look like secrets are
+ * omitted.
+ */
 export interface SettingDifference {
   readonly key: string;
-  /** Where it differs, such as `tuning.api` or `markets.gold`. Empty for a key that the catalog lacks. */
+  /**
+   * The environment fields that differ, such as `tuning.api` or `markets.gold`. Empty for a key that is not in the
+   * catalog.
+   */
   readonly fields: readonly string[];
-  /** The effective value: null if there is none, and left out if it is withheld. */
+  /** The effective value on each side: null if unset, and omitted if it may be a secret. */
   readonly legacy?: string | null;
   readonly platform?: string | null;
-  /** Left out if setting `legacy` in `fields` removes the difference. */
+  /** Why the legacy value cannot be copied into `fields`; omitted if it can. */
   readonly obstacle?: Obstacle;
 }
 
-/** The platform replaces these on purpose: addresses, ports, pool sizes and the runtime's mode. */
+/** Keys that the platform deliberately overrides: addresses, ports, pool sizes and the runtime's mode. */
 const REPLACED_KEYS: ReadonlySet<string> = new Set([
   "CONVEX_URL",
   "RL_SERVICE_URL",
@@ -50,8 +56,8 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
 const SWITCHES = Object.values(STORE_SWITCHES);
 
 /**
- * Compared only if legacy sets them. The app's defaults for the first two would end training after 15 s and admit any
- * origin. The data move compares the switches with those of the running processes.
+ * Keys that are compared only if legacy sets them. The app's defaults for the first two would end training after 15 s
+ * and allow any origin. The data move compares the store switches with those of the running processes.
  */
 const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...SWITCHES]);
 
@@ -99,7 +105,7 @@ function compareTuning(legacy: Variables, { tuning }: PlatformSettings): Setting
   return [...differences.values()];
 }
 
-/** The value that the app uses, in the spelling that `tuning` requires. */
+/** Returns the value that the app would use, normalized to the format that `tuning` requires. */
 function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: string | undefined): string | null {
   const value = (written ?? fallback)?.trim();
   if (value === undefined) return null;
@@ -142,7 +148,7 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
     return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
   };
-  // Without an override both sides ingest their sections, whose differences are listed already.
+  // Without an override, each side ingests its gold and crypto pairs, whose differences are already listed.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
   const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>
@@ -156,7 +162,10 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
   ];
 }
 
-/** A newer release of the app may read such a key, or its runtime may (TZ, HTTPS_PROXY). */
+/**
+ * Reports legacy keys that are not in the catalog. A newer release of the app, or its runtime, may read them (TZ,
+ * HTTPS_PROXY).
+ */
 function findUnknownKeys(legacy: Variables): SettingDifference[] {
   const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
   return (

@@ -13,7 +13,7 @@ const ADVICE: Readonly<Record<Obstacle, string>> = {
   unset: "To match legacy, remove it from tuning",
 };
 
-/** Returns no lines if there is no difference. */
+/** Formats the differing settings and how to resolve them. Returns no lines if there are none. */
 export function formatDifferences(differences: readonly SettingDifference[]): string[] {
   if (differences.length === 0) return [];
   const lines = formatEnvironmentLines(differences);

@@ -15,14 +15,20 @@ const SECRET_SHAPES: readonly RegExp[] = [
   /[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i,
 ];
 
-/** A shorter secret, such as "1", would match unrelated values. */
+/**
+ * Minimum length of a secret to search for inside other values. A shorter one, such as "1", would match unrelated
+ * values.
+ */
 const SHORTEST_SEARCHED = 6;
 
 export function isSecretKey(key: string): boolean {
   return SECRETS.some(({ field }) => field === key) || SECRET_NAME.test(key);
 }
 
-/** @param siblings the other variables of the env files, whose secrets a shell may have expanded into `value` */
+/**
+ * Whether a variable's name or value suggests a secret. @param siblings the env files' other variables, whose secrets a
+ * shell may have expanded into `value`
+ */
 export function looksSecret(key: string, value: string, siblings: Readonly<Record<string, string>>): boolean {
   return (
     isSecretKey(key) ||
@@ -34,7 +40,10 @@ export function looksSecret(key: string, value: string, siblings: Readonly<Recor
   );
 }
 
-/** Hexadecimal, base32, base64 or base64url. Model names such as "claude-3-5-sonnet-20241022" do not match. */
+/**
+ * Whether a value contains a long hexadecimal, base32, base64 or base64url run. Model names such as
+ * "claude-3-5-sonnet-20241022" do not match.
+ */
 function hasRandomText(value: string): boolean {
   const hasRun = (run: RegExp, ...classes: readonly RegExp[]): boolean =>
     (value.match(run) ?? []).some((text) => classes.every((characters) => characters.test(text)));
