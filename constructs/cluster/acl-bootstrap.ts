@@ -1,4 +1,4 @@
-/** Turns the new cluster's ACLs on with a secret that Terraform makes and never shows. */
+/** Bootstraps Nomad's ACL system with a management token that Terraform generates and never prints. */
 import { Fn, type ITerraformDependable } from "cdktf";
 import { secretUuid } from "../state/secret-uuid";
 import { TerraformData } from "../state/terraform-data";
@@ -8,26 +8,32 @@ import { Duration } from "../../contracts/units";
 import { assertPlain } from "./bundle";
 
 export interface AclBootstrapProps {
-  /** Nomad's HTTP API as the operator's machine reaches it, `https://…`. */
+  /** HTTPS URL of Nomad's API, as reached from the operator's machine. */
   readonly address: string;
   readonly caCertPem: string;
-  /** Generation of the secret. `gvfx rotate management-token` gives the next one to a cluster that has ACLs already. */
+  /**
+   * Generation of the management token. On a bootstrapped cluster, `gvfx rotate management-token` installs the next
+   * one.
+   */
   readonly generation: number;
-  /** Refuse to destroy the secret: it is the way back in when every other token is lost. */
+  /** Sets `prevent_destroy` on the management token, which restores access when every other token is lost. */
   readonly protect: boolean;
-  /** The cluster, with a leader. */
+  /** Resources that complete once the cluster has a leader. */
   readonly dependsOn: ITerraformDependable[];
 }
 
-/** A fresh server resets its first TLS connection and answers "no leader" for a while (measured: the second try works). */
+/**
+ * How long the bootstrap request is retried. A new server resets its first TLS connection and responds "no leader" for
+ * a while (measured: the second attempt succeeds).
+ */
 const PATIENCE = Duration.minutes(2);
 
 export class AclBootstrap extends Construct {
-  /** Secret id of the management token. Sensitive. */
+  /** Secret ID of the management token. Sensitive. */
   readonly managementToken: string;
-  /** ACLs are on and the token is known to work. */
+  /** Completes once ACLs are bootstrapped and the management token is verified. */
   readonly done: ITerraformDependable;
-  /** Terraform address of `done`. */
+  /** Terraform address of the bootstrap resource (`done`). */
   readonly address: string;
 
   constructor(scope: Construct, id: string, props: AclBootstrapProps) {
@@ -42,9 +48,9 @@ export class AclBootstrap extends Construct {
         {
           type: "local-exec",
           interpreter: ["/bin/sh", "-c"],
-          // The script is in a variable, because Terraform prints the whole command when it fails.
+          // The script is passed in a variable, because Terraform prints the full command when it fails.
           command: 'eval "$SCRIPT"',
-          // Sensitive as a whole, so Terraform shows only the errors that the script itself prints.
+          // The environment is sensitive, so Terraform shows only the errors that the script itself prints.
           environment: {
             SCRIPT: BOOTSTRAP,
             ADDRESS: props.address,
@@ -62,8 +68,8 @@ export class AclBootstrap extends Construct {
 }
 
 /**
- * Secrets reach curl by standard input, which no other process sees, and its
- * answers go nowhere: Terraform prints the output of a run that fails.
+ * Shell script that bootstraps Nomad's ACLs from the operator's machine. It passes secrets to curl on standard input,
+ * which other processes cannot see, and discards response bodies, because Terraform prints the output of a failed run.
  */
 export const BOOTSTRAP = String.raw`
 set -eu

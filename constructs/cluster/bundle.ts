@@ -1,4 +1,7 @@
-/** Everything that a node is given: configuration, certificates, service units, each with where it goes and who may read it. */
+/**
+ * A node's bundle: the configuration files, certificates and systemd units that it receives, each with its path and
+ * permissions.
+ */
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
 import { FILE_MARK } from "./apply/files";
@@ -14,21 +17,24 @@ export interface BundleFile {
   /** The service that is restarted when the file changes. */
   readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE;
   readonly path: string;
-  /** Octal, for example "0640". */
+  /** File mode in octal, for example "0640". */
   readonly mode: string;
-  /** Owner is always root. */
+  /** Group of the file. The owner is always root. */
   readonly group: "root" | typeof CONSUL_USER;
-  /** Ends with a newline; may hold Terraform expressions. */
+  /** File content, ending with a newline. May contain Terraform expressions. */
   readonly content: string;
-  /** Holds a key or a token: kept out of every readable file and of all output. */
+  /** Whether the file contains a key or token, which must stay out of world-readable files and all output. */
   readonly sensitive: boolean;
 }
 
-/** What a node's bundle cannot be made of from the environment. All are Terraform expressions. */
+/**
+ * The certificates, keys and tokens in a node's bundle, which the environment file does not provide. All are Terraform
+ * expressions.
+ */
 export interface NodeSecrets {
   readonly certificate: IssuedCertificate;
   readonly caCertPem: string;
-  /** Serf's keys, each 32 bytes in base64: the one that is used first. */
+  /** Nomad's gossip keys, each 32 bytes in base64. The primary key is first. */
   readonly gossipKeys: readonly string[];
   /** Consul tokens of the node's two agents. */
   readonly consul: NodeTokens;
@@ -55,6 +61,7 @@ function consulFiles(env: Environment, node: ClusterNode, tokens: NodeTokens): B
   ];
 }
 
+/** Returns all files that are delivered to a node. */
 export function nodeBundle(
   env: Environment,
   node: ClusterNode,
@@ -81,8 +88,8 @@ export function nodeBundle(
 }
 
 /**
- * The bundle as the text that the apply script unpacks.
- * @throws Error when a file could not be told apart from the text around it, or Terraform would read a template into it
+ * Serializes a bundle to the text that the apply script unpacks.
+ * @throws Error if a file contains a line that looks like a file header, or a Terraform template sequence
  */
 export function bundleText(files: readonly BundleFile[]): string {
   for (const { path, content } of files) {
@@ -100,9 +107,9 @@ export function bundleText(files: readonly BundleFile[]): string {
 }
 
 /**
- * Text that goes into a Terraform string as it is must hold no template of
- * Terraform's but cdktf's own tokens: `${x}` would be evaluated, not written.
- * @throws Error that shows the place
+ * Checks that text can be embedded literally in a Terraform string. Terraform would evaluate `${x}` or `%{x}`, so only
+ * cdktf's own tokens are allowed.
+ * @throws Error that quotes the first template sequence
  */
 export function assertPlain(what: string, text: string): void {
   const template = /\$\{(?!TfToken\[)|%\{/.exec(text);

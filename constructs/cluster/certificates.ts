@@ -1,4 +1,4 @@
-/** A private authority and the certificates that it signs, as every part of the platform makes them. */
+/** Creates private CAs and issues certificates from them, for every part of the platform. */
 import { CertRequest } from "@cdktf/provider-tls/lib/cert-request";
 import { LocallySignedCert } from "@cdktf/provider-tls/lib/locally-signed-cert";
 import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
@@ -8,10 +8,10 @@ import type { Construct } from "constructs";
 import { ofGeneration } from "../../contracts/rotation";
 import type { Duration } from "../../contracts/units";
 
-/** P-256 is what `nomad tls` itself makes: small, fast, and known to every client. */
+/** Private keys use P-256, as `nomad tls` does: it is small, fast, and supported by every client. */
 const KEY = { algorithm: "ECDSA", ecdsaCurve: "P256" } as const;
 
-/** PEM expressions of an authority; the key is sensitive. */
+/** A CA's certificate and private key, as Terraform expressions in PEM format. The key is sensitive. */
 export interface Authority {
   readonly certPem: string;
   readonly keyPem: string;
@@ -26,13 +26,13 @@ export interface IssuedCertificate {
 export interface AuthorityProps {
   readonly commonName: string;
   readonly validity: Duration;
-  /** Of key and certificate. @default Terraform's own */
+  /** Lifecycle of the CA's key and certificate resources. @default Terraform's default lifecycle */
   readonly lifecycle?: TerraformResourceLifecycle;
-  /** Two authorities in one scope differ by it. @default 1 */
+  /** Rotation generation, which distinguishes two CAs in one scope. @default 1 */
   readonly generation?: number;
 }
 
-/** Makes the resources `ca-key` and `ca` in `scope`, of a later generation `ca-key-2` and `ca-2`. */
+/** Creates a self-signed CA in `scope`: the resources `ca-key` and `ca`, or `ca-key-2` and `ca-2` for generation 2. */
 export function certificateAuthority(
   scope: Construct,
   { commonName, validity, lifecycle, generation = 1 }: AuthorityProps,
@@ -52,15 +52,17 @@ export function certificateAuthority(
 
 export interface CertificateProps {
   readonly authority: Authority;
-  /** The first is the certificate's common name, too. */
+  /** DNS names of the certificate. The first is also its common name. */
   readonly dnsNames: string[];
   readonly ipAddresses: string[];
   readonly validity: Duration;
-  /** How long before its end a deploy renews it. @default never */
+  /** How long before expiry a deploy renews the certificate. @default no early renewal */
   readonly renewal?: Duration;
 }
 
-/** Makes the resources `<name>-key`, `<name>-request` and `<name>-certificate` in `scope`. */
+/**
+ * Issues a certificate by creating the resources `<name>-key`, `<name>-request` and `<name>-certificate` in `scope`.
+ */
 export function issueCertificate(
   scope: Construct,
   name: string,
@@ -77,7 +79,7 @@ export function issueCertificate(
     certRequestPem: request.certRequestPem,
     caPrivateKeyPem: authority.keyPem,
     caCertPem: authority.certPem,
-    // One certificate for both roles: an agent that is server and client opens and accepts RPC with the same one.
+    // An agent that is both server and client uses one certificate for incoming and outgoing RPC.
     allowedUses: ["digital_signature", "server_auth", "client_auth"],
     validityPeriodHours: hours(validity),
     ...(renewal ? { earlyRenewalHours: hours(renewal) } : {}),
@@ -85,7 +87,7 @@ export function issueCertificate(
   return { cert: certificate.certPem, key: key.privateKeyPem };
 }
 
-/** Terraform counts validity in whole hours. */
+/** Rounds a duration up to whole hours, the unit of certificate validity in Terraform. */
 function hours(duration: Duration): number {
   return Math.ceil(duration.hours);
 }

@@ -1,38 +1,42 @@
-/** First boot of the witness: it closes its public side, joins the tailnet and installs its programs. The bundle brings everything else. */
+/**
+ * cloud-init user data for the witness's first boot, which enables the firewall, joins the tailnet and installs Nomad
+ * and Consul. The node bundle delivers everything else.
+ */
 import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { INSTALL_PROGRAMS } from "./apply/install";
 import { PROGRAM_CACHE, PROGRAMS } from "./paths";
 
-/** Tailscale's own port: the only one that the public side answers on. */
+/** Tailscale's UDP port, the only port that is open on the witness's public address. */
 export const TAILSCALE_PORT = 41641;
 
 const AUTH_KEY_FILE = "/run/gvfx-tailscale.key";
 const NAME_FILE = "/run/gvfx-tailscale.name";
 const FIRST_BOOT = "/usr/local/sbin/gvfx-first-boot";
 
+/** Inputs of the witness's cloud-init user data. */
 export interface FirstBoot {
   readonly hostname: string;
-  /** Who delivers bundles; root, or a user who may use sudo. */
+  /** SSH user that delivers bundles: root, or a user with sudo. */
   readonly user: string;
   readonly sshPort: number;
   readonly authorizedKeys: readonly string[];
   readonly versions: Environment["versions"];
-  /** Control server of the tailnet. @default Tailscale's service */
+  /** URL of the tailnet's control server. @default Tailscale's hosted service */
   readonly controlServer?: string;
-  /** JSON text of a string (Terraform: `jsonencode`): PEM of the SSH host key. */
+  /** Private SSH host key in PEM format, as a JSON string (Terraform's `jsonencode`). */
   readonly hostPrivateKeyJson: string;
-  /** The same: its public half. */
+  /** Public SSH host key, as a JSON string. */
   readonly hostPublicKeyJson: string;
-  /** The same: name under which it joins. */
+  /** Hostname under which the machine joins the tailnet, as a JSON string. */
   readonly tailnetNameJson: string;
-  /** The same: single-use key with which the machine joins. Its tags are the key's. */
+  /** Single-use Tailscale auth key, as a JSON string. The machine receives the key's tags. */
   readonly tailnetAuthKeyJson: string;
 }
 
 /**
- * cloud-init user data. It is YAML, and JSON is valid YAML: every value is
- * written as JSON, so no value can change the structure around it.
+ * Returns the witness's cloud-init user data. Every value is written as JSON, which is valid YAML, so that no value can
+ * change the document's structure.
  */
 export function cloudInit(boot: FirstBoot): string {
   const text = JSON.stringify;

@@ -1,4 +1,6 @@
-/** Configuration of a node's Consul agent: a client of the existing servers, and the node's DNS. */
+/**
+ * Configuration of a node's Consul agent, which is a client of the existing Consul servers and serves the node's DNS.
+ */
 import { CLUSTER_PORTS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
@@ -6,7 +8,9 @@ import type { Block } from "./nomad-agent";
 import type { ClusterNode } from "./node";
 import { consulPaths } from "./paths";
 
-/** Everything but the secrets. The gossip key is added on the node, from its own file. */
+/**
+ * Returns the Consul agent's configuration without its secrets. The gossip key is added on the node, from a local file.
+ */
 export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
   const { consul } = env;
   return {
@@ -21,18 +25,20 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
     bind_addr: node.address,
     advertise_addr: node.address,
     retry_join: consul.servers,
-    // Ten seconds: a node that starts before its network is complete is not gone for half a minute.
+    // Retry after 10 s, so that a node that starts before its network is ready does not wait 30 s to join.
     retry_interval: "10s",
-    // An agent that leaves takes its node's sessions with it, the worker's lease among them (measured); a restart does not.
+    // Leaving the cluster invalidates the node's sessions, including the worker's lease (measured). A restart without
+    // leaving does not.
     leave_on_terminate: false,
-    // The default for clients is to leave on SIGINT; see above.
+    // By default a client agent also leaves on SIGINT, which would invalidate its sessions.
     skip_leave_on_interrupt: true,
     addresses: {
-      // Containers reach the tailnet address and not loopback. Plain HTTP: the tailnet encrypts, tokens and default deny guard.
+      // Containers can reach the tailnet address, but not loopback. Plain HTTP suffices: the tailnet encrypts traffic,
+      // and ACLs deny by default.
       http: `127.0.0.1 ${node.address}`,
       dns: `127.0.0.1 ${node.address}`,
     },
-    // Split DNS of a tailnet speaks port 53 only.
+    // Tailscale's split DNS supports only port 53.
     ports: {
       http: CLUSTER_PORTS.consulHttp,
       https: -1,
@@ -46,14 +52,14 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
     acl: {
       enabled: true,
       default_policy: "deny",
-      // While the servers cannot be asked, what was allowed stays allowed: DNS outlives an outage.
+      // Keep using cached ACL results while the servers are unreachable, so that DNS survives an outage.
       down_policy: "extend-cache",
     },
     telemetry: { prometheus_retention_time: "1m", disable_hostname: true },
   };
 }
 
-/** Servers whose API speaks TLS speak it among agents too. */
+/** Returns the agent's TLS settings. If the Consul servers' API uses TLS, agent RPC is assumed to use it too. */
 function tls(env: Environment): Block {
   if (!env.consul.address.startsWith("https:")) return {};
   return {
@@ -65,7 +71,10 @@ function tls(env: Environment): Block {
   };
 }
 
-/** Tokens for itself and for DNS; none as default, which would lend it to every request that brings none. */
+/**
+ * Returns the Consul agent's own token and its DNS token. No default token is set, because it would apply to every
+ * request without a token.
+ */
 export function consulAgentSecrets(tokens: Pick<NodeTokens, "agent" | "dns">): Block {
   return { acl: { tokens: { agent: tokens.agent, dns: tokens.dns } } };
 }

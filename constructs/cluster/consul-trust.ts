@@ -1,7 +1,6 @@
 /**
- * Gives a machine that was just made what it needs to speak to the existing
- * Consul: the gossip key and the authority. Both are files on the nodes that
- * exist already, and neither may pass through user data, a plan or the state.
+ * Copies the existing Consul cluster's gossip key and CA certificate to a new machine. Both are files on the existing
+ * nodes, and neither may appear in user data, a plan or the state.
  */
 import { TerraformData } from "../state/terraform-data";
 import type { ITerraformDependable } from "cdktf";
@@ -12,17 +11,17 @@ import type { AppClusterNode, WitnessClusterNode } from "./node";
 
 export interface ConsulTrustProps {
   readonly env: Environment;
-  /** Nodes that hold the files; the first that answers is asked. */
+  /** Nodes that have the files. They are read from the first node that provides them. */
   readonly from: readonly AppClusterNode[];
   readonly to: WitnessClusterNode;
-  /** Id of the machine: a new one is given the files anew. */
+  /** ID of the target machine. When it changes, the files are copied again. */
   readonly machineId: string;
-  /** The machine, joined to the tailnet. */
+  /** Resources that complete once the target machine has joined the tailnet. */
   readonly dependsOn: ITerraformDependable[];
 }
 
 export class ConsulTrust extends Construct {
-  /** The files are there. */
+  /** Completes once the files are on the target machine. */
   readonly delivered: ITerraformDependable;
 
   constructor(scope: Construct, id: string, { env, from, to, machineId, dependsOn }: ConsulTrustProps) {
@@ -35,7 +34,7 @@ export class ConsulTrust extends Construct {
         {
           type: "local-exec",
           interpreter: ["/bin/sh", "-c"],
-          // The script is a variable, because Terraform prints the command before it runs it.
+          // The script is passed in a variable, because Terraform prints the command before running it.
           command: 'eval "$SCRIPT"',
           environment: {
             SCRIPT: COPY,
@@ -55,9 +54,9 @@ const endpoint = ({ name, ssh }: AppClusterNode | WitnessClusterNode): string =>
   `${name} ${ssh.port} ${ssh.user}@${ssh.host}`;
 
 /**
- * Terraform's communicator cannot copy from one machine to another without the
- * state in between, so this is the system's own ssh, with the same pinned host
- * keys. The content lives in a pipe and a shell variable of this run alone.
+ * Shell script that copies Consul's gossip key and CA certificate between nodes. Terraform's SSH communicator cannot do
+ * so without storing them in the state, so the script uses the system's ssh with the same pinned host keys. The content
+ * exists only in a pipe and a shell variable.
  */
 export const COPY = String.raw`
 set -eu

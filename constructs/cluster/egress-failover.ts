@@ -1,8 +1,12 @@
-/** Shell: keeps a node on a healthy exit node. Needs `$exits`, `$known`, `$urls`, `$hosts` and `ensure_routing`. */
+/**
+ * Shell functions that keep a node's egress on a healthy exit node. They require `$exits`, `$known`, `$urls`, `$hosts`
+ * and `ensure_routing`.
+ */
 
 /**
- * An exit node also answers the node's DNS queries. So an unhealthy one is deselected even when there is no other, and a
- * candidate is pinged before it is selected. A round takes two seconds.
+ * Defines the shell function `monitor_exits`, which checks the exit node every two seconds and fails over. An exit node
+ * also answers the node's DNS queries, so an unhealthy one is deselected even if there is no alternative, and a
+ * candidate is pinged before it is selected.
  */
 export const EGRESS_FAILOVER = String.raw`
 use_exit() { tailscale set --exit-node="$1" --exit-node-allow-lan-access 2>/dev/null; }

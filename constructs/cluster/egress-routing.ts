@@ -1,15 +1,20 @@
-/** Shell: limits a node's exit node to one Docker network (docs/decisions/0018). Needs `$network`, `$address` and `$consul_suffix`. */
+/**
+ * Shell functions that restrict the use of the exit node to one Docker network (docs/decisions/0018). They require
+ * `$network`, `$address` and `$consul_suffix`.
+ */
 
 /**
- * tailscaled's rule 5270 sends all traffic to table 52, whose default route is the exit node. Around it:
- * - 5260: everything may use the tailnet's own routes.
- * - 5261: everything but our network uses the machine's routes.
- * - 5262: our network reaches local networks, since Docker 29 forwards a published port straight to the container. Routes
- *   shorter than /8, such as a VPN's two halves of the internet, do not count.
- * - 5263: IPv6 never uses the exit node; the exchange knows IPv4 addresses only.
- * - 5280: without an exit node, our network has no internet.
+ * Defines the shell functions that manage the egress routing rules. tailscaled's rule 5270 sends all traffic to table
+ * 52, whose default route is the exit node. The platform adds:
+ * - 5260: all traffic may use the tailnet's own routes.
+ * - 5261: all traffic except the egress network's uses the machine's routes.
+ * - 5262: the egress network reaches local networks, since Docker 29 forwards a published port straight to the
+ * container. Routes shorter than /8, such as a VPN's two /1 routes, are ignored.
+ * - 5263: IPv6 never uses the exit node, because the exchange allowlists only IPv4 addresses.
+ * - 5280: without an exit node, the egress network has no internet access.
  *
- * `ensure_routing` is idempotent and runs every few seconds: restarts of tailscaled, systemd-networkd or a firewall undo parts of it.
+ * `ensure_routing` is idempotent and runs every few seconds, because restarting tailscaled, systemd-networkd or a
+ * firewall removes some of the rules.
  */
 export const EGRESS_ROUTING = String.raw`
 list_rules() { # FAMILY
@@ -66,7 +71,7 @@ remove_routing() {
 }
 `;
 
-/** A domain as it ends a name in a DNS query, in the notation of iptables' --hex-string. */
+/** Encodes a domain as the suffix of a name in a DNS query, in the notation of iptables' --hex-string. */
 export function encodeDnsSuffix(domain: string): string {
   const labels = domain.split(".").map((label) => `|${label.length.toString(16).padStart(2, "0")}|${label}`);
   return `${labels.join("")}|00|`;

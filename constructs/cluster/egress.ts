@@ -1,6 +1,7 @@
 /**
- * How a node reaches the exchange (docs/decisions/0018). tailscaled can only send a whole machine's traffic through an exit
- * node. Routing rules limit that to the containers of one Docker network; other traffic keeps the machine's own route.
+ * The service that routes a node's traffic to the exchange through an exit node (docs/decisions/0018). tailscaled can
+ * only send all of a machine's traffic through an exit node, so routing rules restrict that to the containers of one
+ * Docker network. Other traffic keeps the machine's own route.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
@@ -10,14 +11,14 @@ import { EGRESS_ROUTING, encodeDnsSuffix } from "./egress-routing";
 import type { ClusterNode } from "./node";
 import { PROGRAMS, UNITS } from "./paths";
 
-/** Name of the service, and of its program. */
+/** Name of the egress systemd service and of its script. */
 export const EGRESS_SERVICE = "gvfx-egress";
 export const EGRESS_PROGRAM = `${PROGRAMS}/${EGRESS_SERVICE}`;
 export const EGRESS_UNIT = `${UNITS}/${EGRESS_SERVICE}.service`;
 
 type Egress = NonNullable<Environment["egress"]>;
 
-/** The program and the unit of a node. None for a node that uses its own route. */
+/** Returns a node's egress script and systemd unit, or nothing if the node neither uses an exit node nor is one. */
 export function egressFiles(
   { egress, consul }: Environment,
   node: ClusterNode,
@@ -62,7 +63,10 @@ WantedBy=multi-user.target
 `;
 }
 
-/** Offers the witness as an exit node. The tailnet's policy decides whether it may be one (autoApprovers). */
+/**
+ * Script that advertises the witness as an exit node. The tailnet policy's autoApprovers decides whether it is
+ * approved.
+ */
 const OFFER = `#!/bin/sh
 set -eu
 [ "$*" != remove ] || exec tailscale set --advertise-exit-node=false
@@ -70,7 +74,7 @@ sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
 tailscale set --advertise-exit-node
 `;
 
-/** The program of an app node. */
+/** Returns the egress script of an app node, which sets up routing and fails over between exit nodes. */
 function clientProgram(
   exits: readonly string[],
   { addresses, askedAt }: Egress,

@@ -1,49 +1,50 @@
-/** The three nodes of the cluster, in one place: who they are, where they are, and how they are reached. */
+/** The cluster's three nodes: their roles, addresses and SSH settings. */
 import type { Port } from "../../contracts/units";
 import type { AppNode, Environment } from "../../environments/schema";
 
-/** Where and how the operator's machine speaks SSH with a node. */
+/** SSH settings with which the operator's machine connects to a node. */
 export interface NodeSsh {
   readonly user: string;
   readonly host: string;
   readonly port: Port;
-  /** Public host key, `ssh-ed25519 AAAA…`. A node that answers with another one is not spoken to. */
+  /** Pinned public host key, `ssh-ed25519 AAAA…`. The connection is refused if the node presents another key. */
   readonly hostKey: string;
 }
 
 interface Node {
   readonly name: string;
-  /** Tailnet address: literal, or a Terraform expression while Vultr has yet to make the machine. */
+  /** Tailnet address: a literal, or a Terraform expression for a machine that Vultr creates. */
   readonly address: string;
   readonly ssh: NodeSsh;
 }
 
-/** Server and client in one agent. */
+/** A node whose Nomad agent is both server and client. */
 export interface AppClusterNode extends Node {
   readonly role: "app";
   readonly spec: AppNode;
-  /** Holds the volumes of the stateful jobs. */
+  /** Whether the node has the volumes of the stateful jobs. */
   readonly holdsData: boolean;
 }
 
-/** Server only: it votes, and runs nothing. */
+/** A node whose Nomad agent is only a server: it votes, but runs no jobs. */
 export interface WitnessClusterNode extends Node {
   readonly role: "witness";
 }
 
 export type ClusterNode = AppClusterNode | WitnessClusterNode;
 
-/** What is known of the witness only once Vultr has made it. */
+/** Attributes of the witness that are known only after Vultr has created it. */
 export interface MadeWitness {
   readonly address: string;
   readonly hostKey: string;
 }
 
 /**
- * The nodes, app nodes first.
- * @param made address and host key of the witness that this stack makes; left out when the environment names an existing one
- * @param labHostKeys host keys by node, where the lab makes the machines
- * @throws Error when neither says where the witness is, or a node has no host key
+ * Returns the cluster's nodes, app nodes first.
+ * @param made address and host key of the witness that this stack creates; omitted if the environment names an existing
+ * machine
+ * @param labHostKeys host keys by node name, for machines that the lab creates
+ * @throws Error if the witness has no address, or a node has no host key
  */
 export function clusterNodes(
   env: Environment,
@@ -94,9 +95,8 @@ function pinnedKey({ name, ssh }: AppNode, labHostKeys: Readonly<Record<string, 
 }
 
 /**
- * The order in which running nodes take a change. The witness first: it carries
- * no work, so a bad change shows there; the data node last, since it is
- * the one that cannot be replaced.
+ * Sorts nodes into the order of a rolling restart. The witness is first: it runs no jobs, so a bad change fails there
+ * harmlessly. The data node is last, because it cannot be replaced.
  */
 export function rolloutOrder(nodes: readonly ClusterNode[]): readonly ClusterNode[] {
   const rank = (node: ClusterNode): number => (node.role === "witness" ? 0 : node.holdsData ? 2 : 1);

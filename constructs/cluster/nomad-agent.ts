@@ -18,20 +18,28 @@ import type { AppClusterNode, ClusterNode } from "./node";
 /** A block of agent configuration. */
 export type Block = Readonly<Record<string, unknown>>;
 
-/** A node that takes over in a failover must not wait for a registry that may be gone too; three minutes is the default. */
+/**
+ * How long a node keeps unused Docker images (Nomad's default is three minutes). A failover must not depend on the
+ * registry, which may be down too.
+ */
 export const IMAGE_DELAY = Duration.days(30);
-/** How long ended allocations, deployments and evaluations are kept. */
+/** How long Nomad keeps finished allocations, deployments and evaluations. */
 const KEPT = Duration.days(3);
-/** Identities are exchanged for a token at once and renewed by Nomad; an hour bounds what a leaked one is worth. */
+/**
+ * Lifetime of a workload identity. Identities are exchanged for a token immediately and renewed by Nomad; one hour
+ * limits the use of a leaked one.
+ */
 const IDENTITY_TTL = Duration.hours(1);
-/** Often enough that three machines started by one deploy find each other within it. */
+/**
+ * Interval between join attempts, short enough for three servers started by one deploy to find each other during that
+ * deploy.
+ */
 const RETRY_JOIN_INTERVAL = Duration.seconds(5);
 
 /**
- * Everything but the secrets, which `nomadAgentSecrets` holds. JSON, whose reader
- * takes a labelled block as a list of one-key objects; a plugin's nested blocks
- * are lists too, or their keys are refused.
- * @param nodes the whole cluster; its servers are listed literally, so joining needs neither DNS nor Consul
+ * Returns the Nomad agent's configuration without its secrets (see `nomadAgentSecrets`). Nomad's JSON parser expects a
+ * labelled block as a list of single-key objects, and also rejects a plugin's nested blocks unless they are lists.
+ * @param nodes all nodes of the cluster. Their addresses are listed literally, so joining needs neither DNS nor Consul
  */
 export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: readonly ClusterNode[]): Block {
   const { nomad } = env;
@@ -43,13 +51,13 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     datacenter: nomad.datacenter,
     data_dir: nomad.dataDir,
     log_level: "INFO",
-    // Nothing is asked of or told to the world outside the tailnet.
+    // The agent makes no requests outside the tailnet.
     disable_update_check: true,
     bind_addr: node.address,
-    // Loopback too: the operator on the node needs no certificate name but localhost.
+    // HTTP also listens on loopback, so that an operator on the node can use the certificate's `localhost` name.
     addresses: { http: `${node.address} 127.0.0.1`, ...(nomad.adopt && { rpc: node.address, serf: node.address }) },
     advertise: { http: node.address, rpc: node.address, serf: node.address },
-    // A stopped agent is a node that will come back. Leaving would take a voter out of the quorum at every restart.
+    // A stopped agent is expected to return. Leaving the cluster would remove a voter at every restart.
     leave_on_interrupt: false,
     leave_on_terminate: false,
     acl: { enabled: true },
@@ -59,27 +67,30 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
       ca_file: paths.ca,
       cert_file: paths.certificate,
       key_file: paths.key,
-      // Clients without a certificate need both: with the hostname verified, Nomad accepts their connections and denies their requests.
+      // Clients without a certificate need both settings: with hostname verification on, Nomad accepts their
+      // connections but denies their requests.
       verify_server_hostname: !hasPlainClients,
       ...(hasPlainClients && { rpc_upgrade_mode: true }),
       // Vault and Consul fetch JWKS without a client certificate; tokens guard the HTTP API.
       verify_https_client: false,
     },
-    // A server that falls silent is noticed within both times together, by default after 40 s: clients would not reach another within the
-    // grace, and their healthy nodes be down (inequality silent-server). HashiCorp advises the default; Raft's own lease of 0.5 s is stricter.
+    // A client detects an unresponsive server within the sum of these two times, 40 s by default. That is too slow to
+    // reach another server within the heartbeat grace, so healthy nodes would be marked down (inequality
+    // silent-server). HashiCorp advises the defaults, but Raft's own lease of 0.5 s is stricter than these values.
     rpc: {
       keep_alive_interval: `${nomad.rpcKeepAliveInterval}`,
       connection_write_timeout: `${nomad.rpcConnectionWriteTimeout}`,
     },
     server: serverBlock(env, nodes),
-    // Three voters stay three in the Raft configuration while one is away: a restart never shrinks the cluster to two. Read when the cluster is formed, never after.
+    // Keeps all three voters in the Raft configuration while one is down, so that a restart never shrinks the cluster
+    // to two. Nomad reads this setting only when the cluster is first formed.
     autopilot: { min_quorum: nodes.length },
-    // "false" does not override an adopted file, so a witness that was a client stays one.
+    // `enabled: false` does not override an adopted configuration file, so a witness that was a client remains one.
     client: node.role === "app" ? clientBlock(env, node) : { enabled: false },
     ...(node.role === "app" && !nomad.adopt ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
     consul: consulBlock(env),
     ...(env.vault && { vault: vaultBlock(env.vault, node) }),
-    // The rollout reads from it whether a server may be lost.
+    // The rollout reads autopilot's failure tolerance from these metrics before it restarts a server.
     telemetry: {
       prometheus_metrics: true,
       publish_allocation_metrics: true,
@@ -89,14 +100,18 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
   };
 }
 
-/** What must not be in the readable file: the token under which the agent registers itself in Consul. */
+/**
+ * Returns the part of the Nomad agent's configuration that must not be world-readable: the token with which it
+ * registers in Consul.
+ */
 export function nomadAgentSecrets(secrets: { readonly consulToken: string }): Block {
   return { consul: { token: secrets.consulToken } };
 }
 
 /**
- * Serf's keyring, as an agent reads it at its start (command/agent/keyring.go): it encrypts with the first key, and
- * understands all of them. `server.encrypt` would be looked at only while there is no such file, and be in the way after.
+ * Returns the content of Serf's keyring file, which an agent reads at startup (command/agent/keyring.go). The agent
+ * encrypts with the first key and decrypts with any. `server.encrypt` is not used: it is read only while the file does
+ * not exist, and would interfere afterwards.
  */
 export function serfKeyring(keys: readonly string[]): string {
   return `${JSON.stringify(keys)}\n`;
@@ -107,24 +122,29 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     enabled: true,
     bootstrap_expect: nodes.length,
     server_join: { retry_join: nodes.map((n) => n.address), retry_interval: `${RETRY_JOIN_INTERVAL}` },
-    // A node is down once or twice minHeartbeatTtl, and heartbeatGrace, after its last heartbeat (inequality detection).
+    // A node is marked down one to two times minHeartbeatTtl, plus heartbeatGrace, after its last heartbeat (inequality
+    // detection).
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
-    // A new leader gives every node this long; by default five minutes, in which a lost worker is not replaced (inequality
-    // detection-leader). With 15 s, ten minutes without a quorum ended with the worker started anew: its healthy node had
-    // not yet tried again (lab; inequality failover-retry).
+    // How long a new leader waits for each node's heartbeat. During the default of five minutes, a lost worker is not
+    // replaced (inequality detection-leader). With 15 s, a ten-minute loss of quorum in the lab ended with a worker
+    // restart, because its healthy node had not retried yet (inequality failover-retry).
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
-    // What failed at night is there to be read in the morning, after a weekend too; by default it is gone after an hour.
+    // Keeps the records of a failure overnight and over a weekend. By default they are garbage-collected after an hour.
     eval_gc_threshold: `${KEPT}`,
     batch_eval_gc_threshold: `${KEPT}`,
     deployment_gc_threshold: `${KEPT}`,
     job_gc_threshold: `${KEPT}`,
-    // While an outage lasts, the guardian runs the last healthy version anew every minute.
+    // During an outage, the guardian resubmits the last healthy job version every minute, and each submission adds a
+    // version.
     job_tracked_versions: 50,
   };
 }
 
-/** An adopted client keeps its class, default network and drivers, which foreign jobs depend on. */
+/**
+ * Returns an app node's `client` block. An adopted client keeps its class, default network and drivers, because the
+ * operator's own jobs depend on them.
+ */
 function clientBlock(env: Environment, node: AppClusterNode): Block {
   const { reserved, volumesRoot } = node.spec;
   const { adopt } = env.nomad;
@@ -132,7 +152,8 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
     enabled: true,
     ...(!adopt && {
       node_class: NODE_CLASS.app,
-      // A port without a host network would be published on the interface of the default route: here that is the tailnet's as well.
+      // Publishes ports without a host network on the tailnet interface too. By default they would use the interface of
+      // the default route.
       network_interface: `{{ GetAllInterfaces | include "network" "${TAILNET_CIDR}" | attr "name" }}`,
     }),
     host_network: [{ [HOST_NETWORK]: { cidr: TAILNET_CIDR } }],
@@ -141,16 +162,20 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
       ...(adopt ? { [APP_NODE_META.key]: APP_NODE_META.value } : { node: node.name }),
     },
     reserved: { cpu: reserved.cpuMhz, memory: reserved.memory.mib, disk: reserved.disk.mib },
-    // A backup an hour leaves three allocations, and the worker's are among them. Beyond this, a client removes the oldest with their logs.
+    // Above this count, a client deletes its oldest allocations with their logs, including the worker's. Each hourly
+    // backup leaves three allocations.
     gc_max_allocs: 500,
     max_kill_timeout: `${MAX_KILL_TIMEOUT}`,
     options: {
-      // Tailnet nodes have no metadata service; the probes for one would leave the tailnet, and each start would wait for them.
+      // The nodes have no cloud metadata service. Probing for one would send requests outside the tailnet and delay
+      // every start.
       "fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce",
-      // Containers only: exec runs beside the keys, and would inherit the agent's protection from the OOM killer.
+      // Allow only Docker: exec tasks would run on the host that stores the keys, and inherit the agent's protection
+      // from the OOM killer.
       ...(adopt ? dockerOptions(env) : { "driver.allowlist": "docker" }),
     },
-    // Without limit: by default a template gives up after about five minutes of an outage of Consul, Vault or Nomad, and its task is killed.
+    // Retry without limit. By default a template gives up about five minutes into an outage of Consul, Vault or Nomad,
+    // and its task is killed.
     template: { consul_retry: { attempts: 0 }, vault_retry: { attempts: 0 }, nomad_retry: { attempts: 0 } },
     host_volume: VOLUME_JOBS.map((job) => ({
       [hostVolume(job)]: { path: volumeFolder(volumesRoot, hostVolume(job)) },
@@ -158,17 +183,17 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
   };
 }
 
-/** Folder of a host volume on its node. */
+/** Returns the directory of a host volume on its node. */
 export function volumeFolder(root: string, volume: string): string {
   return `${root}/${volume}`;
 }
 
 function dockerPlugin(env: Environment): Block {
-  // Jobs mount named host volumes only, never a path of the node.
+  // Jobs may mount only named host volumes, not arbitrary host paths.
   return { volumes: { enabled: false }, ...dockerSettings(env) };
 }
 
-/** What the platform's jobs need of the Docker plugin, on an adopted node too. */
+/** Returns the Docker plugin settings that the platform's jobs require, on adopted nodes too. */
 export function dockerSettings({ images }: Environment): { readonly gc: Block; readonly auth?: Block } {
   const { credentials } = images.registry;
   return {
@@ -178,7 +203,10 @@ export function dockerSettings({ images }: Environment): { readonly gc: Block; r
   };
 }
 
-/** The same as client options. Nomad merges them with the operator's options, and ignores them when there is a plugin block. */
+/**
+ * Returns `dockerSettings` in the form of client options. Nomad merges these with the operator's options, and ignores
+ * them if there is a plugin block.
+ */
 function dockerOptions(env: Environment): Block {
   const { gc, auth } = dockerSettings(env);
   return {
@@ -192,16 +220,18 @@ function consulBlock({ nomad }: Environment): Block {
   const identity = { aud: [CONSUL_AUDIENCE], ttl: `${IDENTITY_TTL}` };
   return {
     address: `127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
-    // Defaults that an adopted file may have changed.
+    // Restore defaults that an adopted configuration file may have changed.
     ...(nomad.adopt && {
       ssl: false,
       server_service_name: NOMAD_SERVER_SERVICE,
       client_service_name: NOMAD_CLIENT_SERVICE,
     }),
     auto_advertise: true,
-    // Two HTTP addresses are bound; the check, and JWKS readers, use the one that others reach.
+    // HTTP is bound to two addresses. Health checks and JWKS clients must use the advertised one, which other machines
+    // can reach.
     checks_use_advertise: true,
-    // The servers are listed; a second cluster in the same Consul must not be joined by name.
+    // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same
+    // Consul.
     server_auto_join: false,
     client_auto_join: false,
     service_auth_method: consulAuthMethod(nomad.namespace),
@@ -218,7 +248,7 @@ function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode)
     default_identity: { aud: [VAULT_AUDIENCE], ttl: `${IDENTITY_TTL}` },
     address: vault.address,
     ...(vault.namespace !== undefined && { namespace: vault.namespace }),
-    // Clients log in to Vault; a server-only node has no need of the authority's file.
+    // Only clients log in to Vault, so a server-only node does not need Vault's CA file.
     ...(node.role === "app" && vault.caFile !== undefined ? { ca_file: vault.caFile } : {}),
   };
 }

@@ -10,22 +10,25 @@ import { assertPlain } from "./bundle";
 import type { ClusterNode } from "./node";
 import { sshConnection } from "./ssh";
 
-/** In the SSH user's home, and removed by the check itself. */
+/** Temporary directory in the SSH user's home. The check script removes it. */
 const FOLDER = ".gvfx-check";
 
 export interface OwnershipCheckProps {
   readonly env: Environment;
   /** Machines that exist before the deploy. */
   readonly nodes: readonly ClusterNode[];
-  /** Private key that logs in to every node. @default the operator's SSH agent */
+  /** Private SSH key for all nodes. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
-  /** What the login needs. @default nothing */
+  /** Resources that must exist before SSH to the nodes works. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
-/** Runs once per machine. The apply script repeats the same check on every later rollout. */
+/**
+ * Checks, once per machine, that it has no Nomad or Consul installation of another cluster. The apply script repeats
+ * the check on every later rollout.
+ */
 export class OwnershipCheck extends Construct {
-  /** Every node is blank, ours, or fit for adoption. */
+  /** Complete once every node is known to be blank, managed by the platform, or adoptable. */
   readonly passed: ITerraformDependable[];
 
   constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
@@ -44,7 +47,8 @@ export class OwnershipCheck extends Construct {
           {
             type: "remote-exec",
             inline: [script],
-            // Terraform overwrites a finished script with an empty file. Two removed folders deep, that leaves nothing.
+            // Terraform overwrites a finished script with an empty file. The script deletes both parent directories, so
+            // that no such file remains.
             connection: sshConnection(node, { privateKey, scriptPath: `./${FOLDER}/run/%RAND%.sh` }),
           },
         ],

@@ -1,18 +1,28 @@
-/** Where things are on a node. Bundle, units, agent configuration and the apply script agree on it here. */
+/** Paths on a node, shared by the bundle, the systemd units, the agent configuration and the apply script. */
 import type { Environment } from "../../environments/schema";
 
 export const PROGRAMS = "/usr/local/bin";
+/** Directory of the systemd unit files. */
 export const UNITS = "/etc/systemd/system";
-/** What the apply script remembers of its last run; root only. */
+/** Directory in which the apply script records its last run. Readable only by root. */
 export const ROLLOUT_STATE = "/var/lib/gvfx-rollout";
-/** What adoption keeps of the former Nomad agent, and its rollback script; root only. */
+/** Directory in which adoption stores the former Nomad agent's files and the rollback script. Readable only by root. */
 export const ADOPTION_STATE = "/var/lib/gvfx-adoption";
-/** Archives of programs; an operator may place one here when the node has no way out. */
+/**
+ * Directory of downloaded Nomad and Consul archives. An operator can place an archive here if the node has no internet
+ * access.
+ */
 export const PROGRAM_CACHE = "/var/cache/gvfx-rollout";
-/** Below the SSH user's home, so no other user of the node can reach it. */
+/**
+ * Directory to which the bundle is uploaded. It is relative to the SSH user's home, so that other users cannot access
+ * it.
+ */
 export const STAGING = ".gvfx-rollout";
 
-/** Files of the Nomad agent. They are named one by one on its command line: what else lies in the folder is never read. */
+/**
+ * Returns the paths of the Nomad agent's files. Its command line names each configuration file, so other files in the
+ * directory are never read.
+ */
 export function nomadPaths({ nomad: { configDir, dataDir } }: Pick<Environment, "nomad">) {
   return {
     config: `${configDir}/agent.json`,
@@ -20,25 +30,28 @@ export function nomadPaths({ nomad: { configDir, dataDir } }: Pick<Environment, 
     ca: `${configDir}/tls/ca.pem`,
     certificate: `${configDir}/tls/agent.pem`,
     key: `${configDir}/tls/agent-key.pem`,
-    /** Where Nomad itself keeps Serf's keys; nobody can name another place. */
+    /** Nomad's own location for the gossip keyring, which is not configurable. */
     keyring: `${dataDir}/server/serf.keyring`,
     unit: `${UNITS}/nomad.service`,
   };
 }
 
-/** Copies of an adopted agent's configuration files. The agent reads them before the platform's own. */
+/**
+ * Returns the directory for copies of an adopted agent's configuration files. The agent reads them before the
+ * platform's files.
+ */
 export function adoptedConfigDir({ nomad }: Pick<Environment, "nomad">): string {
   return `${nomad.configDir}/adopted`;
 }
 
-/** Files of the Consul agent, likewise. */
+/** Returns the paths of the Consul agent's files. Its command line names each configuration file. */
 export function consulPaths({ consul: { configDir } }: Pick<Environment, "consul">) {
   return {
     config: `${configDir}/agent.json`,
     secrets: `${configDir}/agent-secrets.json`,
-    /** Written on the node from the gossip key's own file. */
+    /** Configuration file that the apply script generates on the node from `consul.gossipKeyFile`. */
     gossip: `${configDir}/agent-gossip.json`,
-    /** Copy of the authority that the agent's own user may read. */
+    /** Copy of Consul's CA certificate that the agent's user can read. */
     ca: `${configDir}/agent-ca.pem`,
     unit: `${UNITS}/consul.service`,
   };

@@ -1,4 +1,7 @@
-/** The cluster's own certificate authority, a certificate for each node, and the gossip key; of authority and gossip key two generations while they are rotated. */
+/**
+ * The Nomad cluster's CA, node certificates and gossip key. During a rotation, two generations of the CA or gossip key
+ * exist.
+ */
 import { SelfSignedCert } from "@cdktf/provider-tls/lib/self-signed-cert";
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
@@ -16,18 +19,21 @@ export interface ClusterPkiProps {
   readonly consulDomain: string;
   readonly caValidity: Duration;
   readonly certificateValidity: Duration;
-  /** How long before its end a deploy renews a node's certificate. */
+  /** How long before expiry a deploy renews a node's certificate. */
   readonly certificateRenewal: Duration;
-  /** Which generations of authority and gossip key there are. */
+  /** The accepted and the active generations of the CA and the gossip key. */
   readonly rotation: Pick<Rotation, "authority" | "gossipKey">;
-  /** Refuse to destroy the authority and the gossip key: every node would have to be given new ones at once. */
+  /**
+   * Sets `prevent_destroy` on the CA and the gossip key, because replacing them would require updating all nodes at
+   * once.
+   */
   readonly protect: boolean;
 }
 
 /**
- * Names that a node's certificate must carry. Raft insists on the server name;
- * Vault and Consul fetch JWKS by the service names, which outlive any one server;
- * Terraform and the CLI come by address and cannot be told another name.
+ * Returns the subject alternative names of a node's certificate. Raft requires the server name. Vault and Consul fetch
+ * JWKS by service name, which does not depend on any one server. Terraform and the CLI connect by IP address, and
+ * cannot be configured to verify another name.
  */
 export function certificateNames(
   node: ClusterNode,
@@ -47,11 +53,14 @@ export function certificateNames(
 }
 
 export class ClusterPki extends Construct {
-  /** Certificates of the authorities that are accepted, one after the other; public. */
+  /** Concatenated certificates of all accepted CAs. Public. */
   readonly caCertPem: string;
-  /** Of these, those by which the servers may be known in the very deploy that makes the next one: its certificate is unknown while that is planned. */
+  /**
+   * Concatenated certificates of the accepted CAs up to the active generation. The next CA is excluded, because its
+   * certificate is unknown while the deploy that creates it is planned.
+   */
   readonly establishedCaPem: string;
-  /** Serf's keys, each 32 bytes in base64: the one that is used first. Sensitive. */
+  /** Nomad's gossip keys, each 32 bytes in base64. The primary key is first. Sensitive. */
   readonly gossipKeys: readonly string[];
   private readonly certificates = new Map<string, IssuedCertificate>();
 
@@ -102,7 +111,7 @@ export class ClusterPki extends Construct {
     }
   }
 
-  /** The Terraform attributes that `caCertPem` is made of. */
+  /** Returns the Terraform addresses of the attributes that `caCertPem` concatenates. */
   caCertAttributes(): string[] {
     return this.node
       .findAll()
@@ -110,7 +119,10 @@ export class ClusterPki extends Construct {
       .map((ca) => `${ca.terraformResourceType}.${ca.friendlyUniqueId}.cert_pem`);
   }
 
-  /** @throws Error when the node is not one of those the authority was made for */
+  /**
+   * Returns a node's certificate and key.
+   * @throws Error if the node was not passed to the constructor
+   */
   certificateOf(node: ClusterNode): IssuedCertificate {
     const certificate = this.certificates.get(node.name);
     if (!certificate)

@@ -1,4 +1,7 @@
-/** Providers of foundation. Credentials are environment variables of the Terraform run; addresses come from the environment file. */
+/**
+ * Configures the foundation stack's providers. Credentials come from Terraform's environment variables, and addresses
+ * from the environment file.
+ */
 import { RandomProvider } from "@cdktf/provider-random/lib/provider";
 import { TlsProvider } from "@cdktf/provider-tls/lib/provider";
 import { VaultProvider } from "@cdktf/provider-vault/lib/provider";
@@ -12,7 +15,8 @@ import { consulProvider } from "../consul/provider";
 export function foundationProviders(scope: Construct, environment: Environment): void {
   new TlsProvider(scope, "tls");
   new RandomProvider(scope, "random");
-  // VAULT_TOKEN, CONSUL_HTTP_TOKEN. No child token: it is one more secret, and could expire in the middle of an apply.
+  // Credentials: VAULT_TOKEN and CONSUL_HTTP_TOKEN. Vault's child token is skipped: it is one more secret, and could
+  // expire during an apply.
   const { vault } = environment;
   if (vault)
     new VaultProvider(scope, "vault", {
@@ -21,7 +25,7 @@ export function foundationProviders(scope: Construct, environment: Environment):
       skipChildToken: true,
     });
   consulProvider(scope, environment);
-  // TAILSCALE_OAUTH_CLIENT_ID and _SECRET, or TAILSCALE_API_KEY.
+  // Credentials: TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET, or TAILSCALE_API_KEY.
   if (environment.tailnet.enabled) {
     const { name, controlServer } = environment.tailnet;
     new TailscaleProvider(scope, "tailscale", { tailnet: name, ...(controlServer ? { baseUrl: controlServer } : {}) });

@@ -1,4 +1,4 @@
-/** Brings every node to its bundle, without ever taking the cluster's quorum. */
+/** Delivers and applies each node's bundle without breaking the cluster's quorum. */
 import {
   Fn,
   TerraformLocal,
@@ -19,17 +19,20 @@ import { sshConnection } from "./ssh";
 export interface NodeRolloutProps {
   readonly env: Environment;
   readonly nodes: readonly ClusterNode[];
-  /** Certificates, keys and tokens of a node. */
+  /** Returns a node's certificates, keys and tokens. */
   readonly secrets: (node: ClusterNode) => NodeSecrets;
-  /** Private key that logs in to every node. @default the operator's SSH agent */
+  /** Private SSH key for all nodes. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
-  /** Machine ids by node. A node with a new id gets its bundle again. @default none: a new machine is recognized by its host key */
+  /**
+   * Machine IDs by node name. When an ID changes, the node's bundle is delivered again. @default none: a new machine is
+   * recognized by its host key
+   */
   readonly machineIds?: Readonly<Record<string, string>>;
-  /** What a node needs before it can take its bundle. @default none */
+  /** Resources that must exist before any bundle is delivered. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
-/** What is the same for both steps of a node. */
+/** The script, settings, bundle and SSH connection that all rollout steps of one node share. */
 interface Delivery {
   readonly node: ClusterNode;
   readonly script: TerraformLocal;
@@ -40,18 +43,19 @@ interface Delivery {
 }
 
 /**
- * Two steps per node. First, all servers that are down start at once. That cannot
- * cost a quorum, and three servers that wait for each other never elect a leader.
- * Then the running servers take the change one after the other. The cluster must
- * be healthy before and after each.
+ * Rolls out the node bundles in two phases. First, all servers that are down start at once: that cannot break quorum,
+ * and three servers that waited for each other would never elect a leader. Then the running servers apply the change
+ * one at a time, and the cluster must be healthy before and after each.
  *
- * Adoption adds `prepare` before the start, and `settle`, a turn that runs only once, after it.
+ * Adoption adds a `prepare` step before the start, and a one-time `settle` restart after it.
  *
- * A step runs again when its delivery changes. The state holds a hash of the
- * delivery, never its content.
+ * A step runs again when its bundle, settings or script change. The state stores their hashes, never their content.
  */
 export class NodeRollout extends Construct {
-  /** The rollout is done: three voters, a leader, stable. Everything that calls Nomad depends on it. */
+  /**
+   * Completes when the rollout has left a stable cluster with three voters and a leader. Everything that calls Nomad
+   * depends on it.
+   */
   readonly quorum: ITerraformDependable;
 
   constructor(scope: Construct, id: string, props: NodeRolloutProps) {
@@ -66,7 +70,8 @@ export class NodeRollout extends Construct {
     let before = props.dependsOn ?? [];
     if (adopts) before = deliveries.map((delivery) => this.step("prepare", delivery, before));
     before = deliveries.map((delivery) => this.step("start", delivery, before));
-    // The app nodes leave the switch's long heartbeats first: their restart is then covered by a leader that still has them.
+    // The app nodes drop the switch's long heartbeat timeouts first, so that they restart under a leader that still has
+    // those timeouts.
     for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
       before = [this.step("settle", delivery, before)];
     for (const delivery of inOrder) before = [this.step("turn", delivery, before)];
@@ -97,7 +102,8 @@ export class NodeRollout extends Construct {
     dependsOn: ITerraformDependable[],
   ): TerraformData {
     const inFolder = connection(`./${STAGING}/apply-%RAND%.sh`);
-    // This script makes the folder, so it cannot lie in it. Its path begins with "./": a bare name would be looked up on the PATH.
+    // This script creates the staging directory, so it is uploaded outside it. Its path starts with "./", because a
+    // bare name would be looked up on the PATH.
     const folder: RemoteExecProvisioner = {
       type: "remote-exec",
       inline: [`#!/bin/sh\numask 077; rm -rf ${STAGING}; mkdir ${STAGING}`],
@@ -120,7 +126,7 @@ export class NodeRollout extends Construct {
         step === "settle"
           ? undefined
           : {
-              // A hash of random keys reveals nothing of them, and a plan has to show that the bundle changed.
+              // The plan must show that the bundle changed, and a hash reveals nothing about the random keys in it.
               bundle: Fn.nonsensitive(Fn.sha256(bundle.asString)),
               settings: Fn.sha256(settings.asString),
               script: Fn.sha256(script.asString),

@@ -1,24 +1,27 @@
-/** How Terraform's own SSH communicator reaches a node. */
+/** SSH connection settings for Terraform's provisioners. */
 import type { SSHProvisionerConnection } from "cdktf";
 import { Duration } from "../../contracts/units";
 import type { ClusterNode } from "./node";
 
-/** A machine that was just made answers within a minute of joining the tailnet; one that is down should not hold a deploy for long. */
+/**
+ * SSH connection timeout. A new machine responds within a minute of joining the tailnet, and a machine that is down
+ * should not block a deploy for long.
+ */
 const CONNECT_TIMEOUT = Duration.minutes(3);
 
 export interface SshOptions {
   /**
-   * Where Terraform puts the script it runs. Terraform makes the script
-   * world-writable for a moment, so other users must not reach the folder.
+   * Path on the node to which Terraform uploads its script. The script is briefly world-writable, so other users must
+   * have no access to the directory.
    */
   readonly scriptPath: string;
-  /** Private key to log in with. @default the operator's SSH agent, so no key is in the state */
+  /** Private SSH key. @default the operator's SSH agent, which keeps the key out of the state */
   readonly privateKey?: string;
 }
 
 /**
- * A connection to the node whose host key is pinned.
- * @throws Error when there is no host key: the first machine to answer would be given the cluster's keys
+ * Returns a provisioner's SSH connection to a node, with its host key pinned.
+ * @throws Error if the node has no host key, because any machine at its address would receive the cluster's keys
  */
 export function sshConnection(node: ClusterNode, options: SshOptions): SSHProvisionerConnection {
   const { user, host, port, hostKey } = node.ssh;

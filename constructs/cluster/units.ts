@@ -1,4 +1,7 @@
-/** systemd units of the two agents. */
+/**
+ * systemd units of the Nomad and Consul agents. Any change to their text, including a comment, restarts the agent at
+ * the next deploy.
+ */
 import { nomadApiName } from "../../contracts/identity";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -8,18 +11,25 @@ import { HOSTS_MARK } from "./adopt/rollback";
 import type { ClusterNode } from "./node";
 import { adoptedConfigDir, consulPaths, nomadPaths, PROGRAMS } from "./paths";
 
-/** User that the Consul agent runs as; it answers DNS to the whole tailnet, so it is not root. */
+/** User that runs the Consul agent. It is not root, because the agent serves DNS to the entire tailnet. */
 export const CONSUL_USER = "consul";
 
-/** The tailnet may take a while after a cold start; a unit that has waited this long is started again by systemd. */
+/**
+ * How long a unit waits for the node's tailnet address, which can take a while after a cold start. On timeout, systemd
+ * restarts the unit.
+ */
 const ADDRESS_WAIT = Duration.minutes(5);
-/** Long enough for the kernel to free ports, short against the heartbeat of five seconds. */
+/**
+ * Delay before systemd restarts an agent: long enough for the kernel to release its ports, and short compared with the
+ * five-second heartbeat.
+ */
 const RESTART_DELAY = Duration.seconds(2);
 
 /**
- * After a power cut the agent takes a task's ended container for the task, asks Vault for the task's token, which may not be
- * there yet, and then tries for six minutes to end what has ended (lab; killTask of its task runner). Without the container
- * the task fails at once, and is placed anew.
+ * Shell command that removes the exited containers of Nomad tasks before the agent starts. After a power failure, the
+ * agent reattaches to an exited container and requests the task's token from Vault, which may not be up yet. It then
+ * spends six minutes trying to kill the exited task (seen in the lab; killTask in Nomad's task runner). Without the
+ * container, the task fails immediately and is rescheduled.
  */
 const REMOVE_ENDED =
   "docker ps --all --quiet --filter label=com.hashicorp.nomad.alloc_id --filter status=exited | xargs --no-run-if-empty docker rm";
@@ -28,15 +38,15 @@ interface UnitText {
   readonly description: string;
   readonly documentation: string;
   readonly after: readonly string[];
-  /** The operator's units: ordered before this one when they start, and never started by it. */
+  /** Units that the operator manages. This unit is ordered after them, but never starts them. */
   readonly foreign?: readonly string[];
   readonly address: string;
   readonly service: readonly string[];
 }
 
 /**
- * Units want what they come after, and do not require it: a restart of Docker or
- * of tailscaled (an upgrade of either) must not take a voter down with it.
+ * Renders an agent's systemd unit. Dependencies use `Wants`, not `Requires`, so that restarting or upgrading Docker or
+ * tailscaled does not stop a voter.
  */
 function unit(u: UnitText): string {
   return `[Unit]
@@ -68,13 +78,13 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
   const consul = ["consul.service"];
   const existingConsul = hasExistingConsul(env, node.name);
   const configs = [...(env.nomad.adopt ? [adoptedConfigDir(env)] : []), paths.config, paths.secrets];
-  // At every start, because cloud-init may rewrite the file at boot.
+  // The unit adds this /etc/hosts entry at every start, because cloud-init may rewrite the file at boot.
   const hostsEntry = `127.0.0.1 ${nomadApiName(env.consul.domain)} ${HOSTS_MARK}`;
   return unit({
     description: isClient ? "Nomad agent (server and client)" : "Nomad agent (server)",
     documentation: "https://developer.hashicorp.com/nomad/docs",
     after: ["tailscaled.service", ...(existingConsul ? [] : consul), ...(isClient ? ["docker.service"] : [])],
-    // An adopted witness may be a client too.
+    // An adopted witness may also be a Nomad client, which needs Docker.
     foreign: [...(existingConsul ? consul : []), ...(env.nomad.adopt && !isClient ? ["docker.service"] : [])],
     address: node.address,
     service: [
@@ -82,13 +92,15 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
       ...(needsJwksHostsEntry(env, node.address)
         ? [`ExecStartPre=-/bin/sh -c 'grep -qxF "${hostsEntry}" /etc/hosts || echo "${hostsEntry}" >>/etc/hosts'`]
         : []),
-      // Files by name: a folder would be read whole, and a package's example or the registry's credentials lie there too.
+      // Name each file: Nomad would load everything in a directory, including a package's example configuration or the
+      // registry credentials.
       `ExecStart=${PROGRAMS}/nomad agent ${configs.map((path) => `-config=${path}`).join(" ")}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
-      // SIGINT stops at once and leaves nothing (leave_on_interrupt = false); containers and their log collectors live on.
+      // SIGINT stops the agent immediately without leaving the cluster (leave_on_interrupt = false). Containers and
+      // their log collectors keep running.
       "KillSignal=SIGINT",
       "KillMode=process",
-      // When memory is short, a task goes before the voter that would replace it.
+      // Under memory pressure, the kernel should kill a task before the Nomad server that would reschedule it.
       "OOMScoreAdjust=-900",
       "LimitNPROC=infinity",
       "Delegate=yes",
@@ -109,7 +121,7 @@ export function consulUnit(env: Environment, node: ClusterNode): string {
       `ExecStart=${PROGRAMS}/consul agent -config-file=${paths.config} -config-file=${paths.secrets} -config-file=${paths.gossip}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       "KillSignal=SIGINT",
-      // The worker's lease and every lookup go through it.
+      // Protect the agent from the OOM killer: the worker's lease and every DNS lookup depend on it.
       "OOMScoreAdjust=-800",
       `# Port ${CLUSTER_PORTS.dns}, the only one that split DNS speaks.`,
       "AmbientCapabilities=CAP_NET_BIND_SERVICE",

@@ -1,4 +1,4 @@
-/** The witness as Vultr makes it and the tailnet knows it. */
+/** Combines the witness's Vultr instance with its tailnet device. */
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
@@ -12,12 +12,12 @@ import { Witness } from "./witness";
 export interface WitnessMachineProps {
   readonly environment: Environment;
   readonly tailnet: Tailnet;
-  /** Under which it joins. */
+  /** Hostname under which the witness joins the tailnet. */
   readonly device: Pick<WitnessName, "value">;
 }
 
 export class WitnessMachine extends Construct implements MadeWitness {
-  /** IPv4 address on the tailnet, read back once it has joined; a token. */
+  /** The witness's tailnet IPv4 address, as a Terraform token that resolves once it has joined. */
   readonly address: string;
   readonly hostKey: string;
   private readonly witness: Witness;
@@ -47,7 +47,7 @@ export class WitnessMachine extends Construct implements MadeWitness {
     this.address = this.device.address;
   }
 
-  /** Gives the machine what it needs to speak to the existing Consul, from a node that has it. */
+  /** Copies Consul's gossip key and CA certificate from an app node to the witness. */
   trustConsul(nodes: readonly ClusterNode[]): ITerraformDependable {
     return new ConsulTrust(this, "consul-trust", {
       env: this.props.environment,

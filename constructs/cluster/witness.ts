@@ -1,4 +1,4 @@
-/** The third voter: a small machine at Vultr that only the tailnet reaches. */
+/** The witness, Nomad's third voter: a small Vultr instance that is reachable only over the tailnet. */
 import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
 import { Fn, TerraformOutput, TerraformStack, Token, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
@@ -17,20 +17,23 @@ export interface WitnessProps {
   readonly env: Environment;
   /** Single-use, preauthorized key with which the machine joins the tailnet; its tags become the machine's. */
   readonly tailnetAuthKey: string;
-  /** Name under which it joins. @default the witness's own */
+  /** Hostname under which the machine joins the tailnet. @default `witness.name` */
   readonly tailnetName?: string;
-  /** Terraform address of a resource that only one machine can use: replacing it replaces the machine. @default nothing */
+  /**
+   * Terraform address of a single-use resource, such as the auth key. Replacing that resource replaces the machine.
+   * @default none
+   */
   readonly madeWith?: string;
-  /** What the machine needs before it can join: the tailnet's policy. @default none */
+  /** Resources that must exist before the machine joins the tailnet, such as the tailnet policy. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
 export class Witness extends Construct {
   readonly instance: Instance;
-  /** Public SSH host key; known before the machine is made. */
+  /** Public SSH host key, which is known before the machine is created. */
   readonly hostKey: string;
 
-  /** @throws Error when the environment does not ask Vultr for the machine */
+  /** @throws Error if the environment has `vultr.enabled` set to false */
   constructor(scope: Construct, id: string, { env, tailnetName, tailnetAuthKey, madeWith, dependsOn }: WitnessProps) {
     super(scope, id);
     const { vultr, witness } = env;
@@ -44,7 +47,8 @@ export class Witness extends Construct {
     this.hostKey = Fn.trimspace(hostKey.publicKeyOpenssh);
 
     const firewall = new FirewallGroup(this, "firewall", { description });
-    // Vultr drops what no rule admits. No TCP at all: SSH and Nomad are reached over the tailnet.
+    // Vultr drops traffic that no rule allows. No TCP port is opened, because SSH and Nomad are reached over the
+    // tailnet.
     const rules = [
       ["v4", "0.0.0.0"],
       ["v6", "::"],
@@ -60,7 +64,7 @@ export class Witness extends Construct {
           notes: "Tailscale between peers; without it they meet at a relay, which is slower",
         }),
     );
-    // A rule added by hand is in no state, and no plan shows it. So the rules are counted.
+    // Count the firewall rules to detect any that were added manually, which neither the state nor a plan would show.
     new DataVultrFirewallGroup(this, "admitted", {
       filter: [{ name: "id", values: [firewall.id] }],
       dependsOn: rules,
@@ -92,7 +96,8 @@ export class Witness extends Construct {
     });
     assertPlain("the witness's user data", userData);
 
-    // The exchange may know the API key by this address, so it outlives the machine.
+    // The address may be on the exchange API key's allowlist, so it is reserved and survives replacement of the
+    // machine.
     const address = new ReservedIp(this, "public-address", {
       region: vultr.region,
       ipType: "v4",
@@ -118,10 +123,12 @@ export class Witness extends Construct {
       activationEmail: false,
       backups: "disabled",
       dependsOn,
-      // Not protected: the other two servers hold the same data, and a machine that never joined is replaced.
+      // No `prevent_destroy`: the other two servers have the same data, and a machine that never joined must be
+      // replaceable.
       lifecycle: {
-        // For the first boot only; the bundle brings later changes. Vultr replaces the machine when user data changes, and every new version would change it.
-        // A machine of an earlier release keeps running on its own address; its successor gets the reserved one.
+        // User data is only for the first boot; the bundle delivers later changes. Without this, every new version
+        // would change the user data, and Vultr would replace the machine. A machine from an earlier release keeps its
+        // current address, and its replacement gets the reserved one.
         ignoreChanges: ["user_data", "reserved_ip_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },
@@ -129,7 +136,10 @@ export class Witness extends Construct {
     if (env.egress?.exitNodes?.includes("witness")) this.warnUnlessKnown(address, env.egress.addresses);
   }
 
-  /** A warning, not an error: the address is not known before the deploy that reserves it. */
+  /**
+   * Warns if the witness's reserved address is not in `egress.addresses`. It is not an error, because the address is
+   * unknown before the deploy that reserves it.
+   */
   private warnUnlessKnown({ subnet }: ReservedIp, known: readonly string[]): void {
     TerraformStack.of(this).addOverride("check.witness-public-address.assert", {
       condition: Fn.contains([...known], subnet),

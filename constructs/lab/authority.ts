@@ -1,4 +1,4 @@
-/** The authority that signs the certificates of what exists before the platform: Consul and OpenBao. */
+/** The lab's CA, which issues certificates for the services that exist before the platform: Consul and OpenBao. */
 import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
 import {
@@ -8,11 +8,11 @@ import {
   type IssuedCertificate,
 } from "../cluster/certificates";
 
-/** A lab is thrown away long before. */
+/** Validity of the lab's certificates, far longer than any lab exists. */
 const VALIDITY = Duration.days(3650);
 
 export class LabAuthority extends Construct {
-  /** PEM of the authority's certificate; public. */
+  /** The CA certificate in PEM format. Public. */
   readonly caPem: string;
   private readonly authority: Authority;
 
@@ -22,7 +22,7 @@ export class LabAuthority extends Construct {
     this.caPem = this.authority.certPem;
   }
 
-  /** A certificate for a machine; it answers on loopback too, where the operator reaches it. */
+  /** Issues a machine's certificate. It is also valid for loopback, where the operator reaches the published ports. */
   issue(machine: string, names: { readonly address: string; readonly dnsNames: string[] }): IssuedCertificate {
     return issueCertificate(this, machine, {
       authority: this.authority,

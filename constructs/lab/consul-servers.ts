@@ -1,4 +1,7 @@
-/** The Consul servers that in production exist already: three, ACLs on, default deny, gossip and RPC encrypted. */
+/**
+ * The lab's stand-in for production's existing Consul cluster: three servers with default-deny ACLs, and encrypted
+ * gossip and RPC.
+ */
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Fn } from "cdktf";
 import { Construct } from "constructs";
@@ -11,14 +14,17 @@ import { secretUuid } from "../state/secret-uuid";
 export interface ConsulServersProps extends LabNetworkProps {
   readonly environment: Environment;
   readonly authority: LabAuthority;
-  /** Nodes whose agents answer for the names of the datacenter: where Nomad's signing keys are fetched. */
+  /**
+   * Addresses of the nodes whose Consul agents serve DNS. The servers use them to resolve the name of Nomad's JWKS
+   * endpoint.
+   */
   readonly dns: string[];
 }
 
 export class ConsulServers extends Construct {
-  /** Secret id of the first management token. Sensitive. */
+  /** Secret ID of Consul's initial management token. Sensitive. */
   readonly managementToken: string;
-  /** Base64, 32 bytes. Sensitive. */
+  /** Consul's gossip key, 32 bytes in base64. Sensitive. */
   readonly gossipKey: string;
 
   constructor(scope: Construct, id: string, { environment, authority, dns, ...network }: ConsulServersProps) {
@@ -85,9 +91,10 @@ function serverConfig(
     advertise_addr: address,
     client_addr: "0.0.0.0",
     retry_join: consul.servers,
-    // As HashiCorp recommends for production. With the default of 5 a lost leader is noticed after 5 to 10 s, longer than the worker's lease bears.
+    // HashiCorp's recommendation for production. With the default of 5, a lost leader is detected after 5 to 10 s,
+    // longer than the worker's lease tolerates.
     performance: { raft_multiplier: 1 },
-    // A server that is restarted is not a server that left.
+    // A restart must not remove the server from the cluster.
     leave_on_terminate: false,
     skip_leave_on_interrupt: true,
     ui_config: { enabled: true },

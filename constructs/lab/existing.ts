@@ -1,11 +1,14 @@
-/** What an operator runs before the platform: hand-configured Consul servers and a plain Nomad cluster, on the three nodes. */
+/**
+ * Simulates an operator's setup before the platform: manually configured Consul servers and a Nomad cluster without TLS
+ * or ACLs, on the three nodes.
+ */
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { secretUuid } from "../state/secret-uuid";
 import type { MachineFile } from "./machine";
 
-/** The host volume that the cluster offered before, on both app nodes. */
+/** Name of a host volume that the existing cluster defines on both app nodes. */
 export const FOREIGN_VOLUME = "reports";
 
 const EMPTY_VAULT_SETTINGS: readonly string[] = [
@@ -21,9 +24,9 @@ const EMPTY_VAULT_SETTINGS: readonly string[] = [
 ];
 
 export class ExistingAgents extends Construct {
-  /** Secret id of Consul's first management token. Sensitive. */
+  /** Secret ID of Consul's initial management token. Sensitive. */
   readonly managementToken: string;
-  /** Base64, 32 bytes. Sensitive. */
+  /** Consul's gossip key, 32 bytes in base64. Sensitive. */
   readonly gossipKey: string;
 
   constructor(
@@ -36,7 +39,10 @@ export class ExistingAgents extends Construct {
     this.gossipKey = new Bytes(this, "gossip", { length: 32 }).base64;
   }
 
-  /** The three nodes run both servers. Any other machine is a Nomad client without Consul. */
+  /**
+   * Returns a machine's agent configuration files. The three nodes run Nomad and Consul servers; any other machine is a
+   * Nomad client without Consul.
+   */
   filesOf(name: string, address: string): MachineFile[] {
     const isServer = this.environment.consul.servers.includes(address);
     return [
@@ -49,7 +55,10 @@ export class ExistingAgents extends Construct {
     ];
   }
 
-  /** ACLs are on. All else is Consul's default, so doctor has settings to ask for. */
+  /**
+   * Returns a Consul server configuration with ACLs enabled. Other settings keep Consul's defaults, so that doctor has
+   * changes to request.
+   */
   private consulConfig(name: string, address: string): string {
     return `node_name = "${name}"
 data_dir = "/opt/consul"
@@ -71,8 +80,9 @@ acl {
   }
 
   /**
-   * No TLS, ACLs or gossip key. The three Nomad files have the default values of the Ansible role ansible-community/ansible-nomad,
-   * except its raft_protocol (2), which Nomad refuses, its update check, and its node ID from the host, which containers share.
+   * Returns Nomad's base configuration, without TLS, ACLs or a gossip key. The three Nomad files use the defaults of
+   * the Ansible role ansible-community/ansible-nomad, except for its raft_protocol (2), which Nomad rejects, its update
+   * check, and its host-derived node ID, which containers would share.
    */
   private nomadBase(name: string, address: string): string {
     const { region, datacenter, dataDir } = this.environment.nomad;
@@ -119,7 +129,9 @@ ${EMPTY_VAULT_SETTINGS.map((key) => `  ${key} = ""`).join("\n")}
 `;
   }
 
-  /** With the metadata, the volume and the drivers that the operator's jobs use. */
+  /**
+   * Returns Nomad's client configuration, with the metadata, host volume and drivers that the operator's own jobs use.
+   */
   private nomadClient(name: string): string {
     return `client {
   enabled = true

@@ -1,11 +1,12 @@
 /**
- * Keeps the lab's traffic on its container network, by routes inside the machines. Otherwise a packet for a denied tailnet
- * address would take the host's routes, which on an operator's laptop lead to the real tailnet and the real exchange.
+ * Routes inside the lab's machines that confine traffic to the container network. Without them, a packet for a denied
+ * tailnet address would follow the host's routes, which on an operator's laptop lead to the real tailnet and the real
+ * exchange.
  */
 import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
 
-/** The engine's own address in the network. */
+/** The container engine's gateway address. `containerAddress` uses only the last octet. */
 const ENGINE_GATEWAY = "0.0.0.1";
 const REPLY_TABLE = 100;
 
@@ -18,7 +19,7 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
   const isExchange = address === tailnetAddress;
   return [
     "set -e",
-    // The exchange's machine stands for the internet, and routes nothing further.
+    // The exchange's machine simulates the internet, and forwards no traffic further.
     lab.tailnet && publicAddress && !isExchange
       ? `ip route replace default via ${containerAddress(lab, tailnetAddress)}`
       : "ip route replace unreachable default",
@@ -29,7 +30,10 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
   ].join("\n");
 }
 
-/** An engine in a virtual machine may forward published ports from an address outside the network. Only replies go there. */
+/**
+ * Returns commands that route only the replies from published ports through the engine's gateway. An engine in a
+ * virtual machine may forward those ports from an address outside the network.
+ */
 function routeReplies(lab: Lab, published: readonly { readonly port: number }[]): string[] {
   return [
     `ip route replace default via ${containerAddress(lab, ENGINE_GATEWAY)} table ${REPLY_TABLE}`,
@@ -38,7 +42,10 @@ function routeReplies(lab: Lab, published: readonly { readonly port: number }[])
   ];
 }
 
-/** Upstream for the engine's resolver, in place of the host's. It knows no name, or does not answer, so only the network's own names resolve. */
+/**
+ * Returns the upstream DNS server that replaces the host's for a lab container. It resolves nothing or does not
+ * respond, so only the container network's own names resolve.
+ */
 export function isolatedResolver(lab: Lab): string {
   return containerAddress(lab, lab.existing?.releases ?? lab.exchange.tailnetAddress);
 }

@@ -1,17 +1,17 @@
-/** What logs in to the machines of a lab: made by LabStack, used by foundation. */
+/** SSH credentials for the lab's machines. LabStack creates them, and foundation uses them. */
 import type { Construct } from "constructs";
 import { FromOtherStack } from "../state/platform-stack";
 
 export interface LabLogin {
   /** Public host keys by machine. */
   readonly hostKeys: Readonly<Record<string, string>>;
-  /** Container ids by machine. The witness's stands in for the id of its Vultr instance. */
+  /** Container IDs by machine. The witness's container ID substitutes for a Vultr instance ID. */
   readonly machines: Readonly<Record<string, string>>;
-  /** OpenSSH private key that every machine admits. Sensitive. */
+  /** OpenSSH private key that every lab machine accepts. Sensitive. */
   readonly sshPrivateKey: string;
 }
 
-/** The login as the stack of `scope` may use it. */
+/** Returns the lab's SSH credentials as cross-stack references for use in the stack of `scope`. */
 export function labLogin(scope: Construct, login: LabLogin): LabLogin {
   const each = (prefix: string, values: Readonly<Record<string, string>>): Record<string, string> =>
     Object.fromEntries(

@@ -1,4 +1,7 @@
-/** A container that is a machine of the lab: an address in the network, ports on loopback, files placed before its first start. */
+/**
+ * A container that simulates a machine in the lab, with a fixed address, ports published on loopback, and files
+ * uploaded before its first start.
+ */
 import { Container, type ContainerConfig } from "@cdktf/provider-docker/lib/container";
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
@@ -8,32 +11,41 @@ import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName } from "./names";
 import type { LabTailnet } from "./tailnet";
 
-/** The operator's way in; nothing is published on any other address. */
+/** The only host address on which the lab publishes ports. */
 const LOOPBACK = "127.0.0.1";
-/** How long a deploy waits until a machine's own check passes: three Consul servers elect a leader in a few seconds on an idle machine. */
+/**
+ * How long a deploy waits for a machine's health check to pass. On an idle host, three Consul servers elect a leader in
+ * a few seconds.
+ */
 const HEALTHY_WITHIN = Duration.minutes(2);
-/** Each check starts a process in its machine: seven of them every second would take a whole core of a slow machine. */
+/**
+ * Interval between health checks. Each check starts a process, and seven per second would use a full core of a slow
+ * host.
+ */
 const CHECKED_EVERY = Duration.seconds(10);
 
-/** A container keeps its health check, but the provider would report a change of it at each deploy. */
+/**
+ * Container attributes for `ignore_changes`. The engine keeps a container's health check, but the provider would report
+ * it as changed at every deploy.
+ */
 export const KEPT_BY_ENGINE = ["healthcheck"] as const;
 
-/** Device with which tailscaled makes its interface. */
+/** The TUN device, which tailscaled needs to create its network interface. */
 export const TUN = { hostPath: "/dev/net/tun", containerPath: "/dev/net/tun", permissions: "rwm" };
 
-/** What every machine of the lab shares. */
+/** Network settings that all lab machines share. */
 export interface LabNetworkProps {
   readonly lab: Lab;
-  /** Name of the network, as an expression that waits for it. */
+  /** Name of the container network, as a Terraform expression that creates a dependency on it. */
   readonly network: string;
-  /** The tailnet that the machines join. @default none: the container network stands for it */
+  /** The tailnet that the machines join. @default none: the container network substitutes for it */
   readonly tailnet?: LabTailnet;
 }
 
 export interface MachineFile {
   readonly path: string;
   readonly content: string;
-  /** Octal. @default "0644" */
+  /** File mode in octal. @default "0644" */
   readonly mode?: string;
 }
 
@@ -45,25 +57,36 @@ export interface LabMachineProps extends LabNetworkProps {
   readonly entrypoint?: string[];
   readonly command?: string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Placed before the first start. @default none */
+  /** Files that are uploaded before the container's first start. @default none */
   readonly files?: readonly MachineFile[];
-  /** Volumes by the path where they are mounted; each outlives the container, and goes with the stack. @default none */
+  /** Volume names by mount path. A volume survives its container, and is destroyed with the stack. @default none */
   readonly volumes?: Readonly<Record<string, string>>;
-  /** Resolvers beyond the network's own. @default none */
+  /** Upstream DNS servers for names outside the container network. @default `isolatedResolver` */
   readonly dns?: string[];
-  /** Further names in the network. @default none */
+  /** Additional DNS names in the container network. @default none */
   readonly aliases?: string[];
-  /** Ports on loopback. @default those that the environment publishes for it; on a tailnet none, since the operator has a device there */
+  /**
+   * Ports to publish on the host's loopback. @default the machine's entries in `lab.published`; none on a tailnet,
+   * where the operator has a device
+   */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
-  /** Command that exits 0 when the machine serves; the deploy waits for it. @default none: a started container is enough */
+  /**
+   * Health check command, which exits with 0 once the machine is ready. The deploy waits for it. @default none: the
+   * deploy waits only for the container to start
+   */
   readonly healthy?: string;
-  /** A machine whose address and ports it shares, and that publishes them. @default it has an address of its own */
+  /**
+   * Another machine whose network namespace this one shares, and which publishes its ports. @default the machine has
+   * its own address
+   */
   readonly shares?: LabMachine;
-  /** How the machine joins, beyond what all do; the program's own options. @default none */
+  /** Additional `tailscale up` flags for joining the tailnet. @default none */
   readonly joinsWith?: string;
-  /** It runs tailscaled itself, as production's machines do. @default a container beside it does */
+  /**
+   * Whether the machine runs tailscaled itself, as production machines do. @default false: a sidecar container runs it
+   */
   readonly joinsItself?: boolean;
-  /** What only a node needs: capabilities, cgroups. @default none */
+  /** Overrides of the container's configuration, such as a node's capabilities and cgroups. @default none */
   readonly container?: Partial<ContainerConfig>;
 }
 
@@ -92,7 +115,7 @@ export class LabMachine extends Construct {
         content,
         permissions: mode ?? "0644",
       })),
-      // Starts again with the engine or the host, unless it was stopped by hand.
+      // The container restarts with the engine or the host, unless it was stopped manually.
       restart: "unless-stopped",
       mustRun: true,
       ...(props.healthy
@@ -114,7 +137,7 @@ export class LabMachine extends Construct {
     });
   }
 
-  /** Its address in the container network, and its published ports. */
+  /** Returns the container settings for the machine's hostname, DNS, network address and published ports. */
   private place(props: LabMachineProps): Partial<ContainerConfig> {
     const { lab, name, address, dns, aliases, network } = props;
     return {
@@ -125,7 +148,7 @@ export class LabMachine extends Construct {
     };
   }
 
-  /** A container that joins the tailnet. The machine shares its network. */
+  /** Creates a sidecar container that joins the tailnet. The machine shares its network namespace. */
   private member(props: LabMachineProps, { memberImage, membership }: LabTailnet): Container {
     const { name } = props;
     const key = `${membership.keys.containerPath}/${name}`;
@@ -145,7 +168,7 @@ export class LabMachine extends Construct {
       ...this.place(props),
       name: `${containerName(name)}-tailnet`,
       image: memberImage,
-      // The control server may still be making the key.
+      // Wait for the auth key, which the control server may still be creating.
       entrypoint: [
         "/bin/sh",
         "-c",
@@ -162,7 +185,7 @@ export class LabMachine extends Construct {
   }
 }
 
-/** A machine's ports on the host's loopback. */
+/** Returns the ports that a machine publishes on the host's loopback. */
 export function publishedPorts({
   lab,
   name,
@@ -172,7 +195,10 @@ export function publishedPorts({
   return published ?? (tailnet ? [] : lab.published.filter((port) => port.machine === name));
 }
 
-/** Programs bind literal addresses, so a program starts only once the tailnet has assigned its address. */
+/**
+ * Returns the container's entrypoint and command. Programs bind literal addresses, so with `waits` the entrypoint first
+ * waits for the machine's tailnet address.
+ */
 function programOf({ entrypoint, command, address }: LabMachineProps, waits: boolean): Partial<ContainerConfig> {
   if (!waits || !entrypoint) return { ...(entrypoint ? { entrypoint } : {}), ...(command ? { command } : {}) };
   const wait = `until grep -qwF ${address} /proc/net/fib_trie; do sleep 0.2; done; exec "$0" "$@"`;

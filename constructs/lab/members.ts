@@ -2,27 +2,31 @@
 import type { Lab } from "../../environments/schema";
 import { tailnetTags, witnessTags, type TailnetEnvironment } from "../tailnet/policy";
 
-/** Machines that stand for the world outside: a registry, the exchange, the receiver of alerts. */
+/** Tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
 export const OUTSIDE = "tag:outside";
 
-/** An exit node that the tailnet had before the platform. */
+/** Tag of an exit node that was on the tailnet before the platform. */
 export const EXIT = "tag:exit";
 
-/** Machines that only the lab with existing machines has. */
+/** Name of the additional Nomad client. Like RELEASES, it exists only in the lab with existing machines. */
 export const CLIENT = "client-1";
+/** Name of the machine that serves release downloads in the lab with existing machines. */
 export const RELEASES = "releases";
 
-/** A user of the tailnet who is in no group of the platform. */
+/** A tailnet user who is in none of the platform's groups. */
 const GUEST = "guest@lab.internal";
 
 export interface LabMember {
   readonly name: string;
   readonly address: string;
-  /** A user, or tags. */
+  /** The device's owner: a user's login, or comma-separated tags. */
   readonly owner: string;
 }
 
-/** Members of the lab's tailnet. People own the nodes and the devices; the others have tags. */
+/**
+ * Returns the members of the lab's tailnet. Users own the nodes and the personal devices; the other machines are
+ * tagged.
+ */
 export function labMembers(environment: TailnetEnvironment, lab: Lab): readonly LabMember[] {
   const { consul, vault, legacy, images, nodes, tailnet, witness } = environment;
   const [operator] = tailnet.operators;

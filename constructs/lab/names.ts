@@ -1,15 +1,18 @@
-/** Names and addresses of what the lab makes in the container engine. */
+/** Names and addresses of the lab's containers. */
 import type { Lab } from "../../environments/schema";
 
-/** Container of a machine, and prefix of its volumes. */
+/** Returns a machine's container name, which is also the prefix of its volume names. */
 export function containerName(machine: string): string {
   return `gvfx-lab-${machine}`;
 }
 
-/** A machine's address in the container network: the number that it has on the tailnet. */
+/** Returns a machine's address in the container network, which has the same last octet as its tailnet address. */
 export function containerAddress({ network }: Lab, tailnetAddress: string): string {
   return `${network.subnet.split(".").slice(0, 3).join(".")}.${tailnetAddress.split(".")[3]}`;
 }
 
-/** The control server's, which is no member: free, since the machines' numbers are those of their tailnet addresses. */
+/**
+ * Input to `containerAddress` for the control server, which has no tailnet address. No machine's tailnet address ends
+ * in this octet.
+ */
 export const CONTROL_ADDRESS = "0.0.0.5";

@@ -1,4 +1,6 @@
-/** The three Nomad machines: containers with systemd, an SSH server and, on the app nodes, an engine of their own. */
+/**
+ * The lab's three Nomad nodes: containers with systemd, an SSH server and, on the app nodes, their own Docker engine.
+ */
 import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
 import type { ContainerConfig } from "@cdktf/provider-docker/lib/container";
 import { Fn } from "cdktf";
@@ -18,17 +20,18 @@ import {
 export interface LabNodesProps extends LabNetworkProps {
   readonly environment: Environment;
   readonly login: LabSsh;
-  /** Image id of the node. */
+  /** ID of the node image. */
   readonly image: string;
-  /** What the operator of the existing Consul and Vault would have placed on the nodes. */
+  /** Secrets and certificates that the operator of the existing Consul and Vault would have placed on the nodes. */
   readonly existing: { readonly consulGossipKey: string; readonly caPem: string };
-  /** Agents that the machines run already. @default none: the machines are blank */
+  /** Nomad and Consul agents that already run on the machines. @default none: the machines are blank */
   readonly agents?: ExistingAgents;
 }
 
 /**
- * A machine with systemd, an engine of its own and a Nomad client, without `privileged`, which needs CAP_SYS_RESOURCE
- * of the host. Its cgroups are below the container's: a pause or an end of the machine is one of all that runs on it.
+ * Container settings for running systemd, Docker and a Nomad client without `privileged`, which needs CAP_SYS_RESOURCE
+ * on the host. The node's cgroups are nested in the container's, so pausing or stopping the container affects
+ * everything that runs on it.
  */
 const NODE: Partial<ContainerConfig> = {
   capabilities: {
@@ -46,16 +49,16 @@ const NODE: Partial<ContainerConfig> = {
   securityOpts: ["seccomp=unconfined", "apparmor=unconfined"],
   cgroupnsMode: "private",
   tmpfs: { "/run": "", "/run/lock": "", "/tmp": "exec" },
-  // A node made anew has none of what was delivered to it: what changes here waits for the next lab.
+  // Recreating a node would lose everything delivered to it, so changes here apply only to a new lab.
   lifecycle: { ignoreChanges: "all" },
 };
 
-/** The witness runs no containers, and has no engine. */
+/** systemd arguments that mask Docker, for machines that run no containers, such as the witness. */
 const NO_ENGINE = ["docker.service", "docker.socket", "containerd.service"].map((unit) => `systemd.mask=${unit}`);
 
-/** All units of the machine have started. */
+/** Health check that passes once all of the machine's systemd units have started. */
 const BOOTED = "systemctl is-system-running";
-/** The witness is still to join by then. */
+/** Health check that requires only SSH, because the witness has not joined the tailnet yet when it boots. */
 const WITNESS_BOOTED = "systemctl is-active ssh";
 
 /** Adds a machine with systemd and tailscaled, and without a container engine. */
@@ -106,7 +109,7 @@ export class LabNodes extends Construct {
       ]),
     ];
     const node = {
-      // Existing agents restart until the tailnet has assigned their address.
+      // Existing agents keep restarting until the tailnet has assigned their address, so only SSH is checked.
       healthy: agents ? WITNESS_BOOTED : BOOTED,
       joinsItself: true,
       container: { ...NODE, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
@@ -153,7 +156,7 @@ export class LabNodes extends Construct {
   }
 }
 
-/** One key pair that logs in to every machine, and a host key for each. */
+/** Generates one SSH key pair for all lab machines, and a host key for each. */
 export class LabSsh extends Construct {
   /** OpenSSH private key. Sensitive. */
   readonly privateKey: string;
@@ -168,14 +171,14 @@ export class LabSsh extends Construct {
     this.privateKey = operator.privateKeyOpenssh;
     this.authorizedKey = operator.publicKeyOpenssh;
     for (const machine of machines) {
-      // ECDSA: the type that Terraform's SSH compares first.
+      // ECDSA is the host key type that Terraform's SSH client prefers.
       const key = new PrivateKey(this, machine, { algorithm: "ECDSA", ecdsaCurve: "P256" });
       this.hostKeys[machine] = Fn.trimspace(key.publicKeyOpenssh);
       this.hostPrivateKeys[machine] = key.privateKeyOpenssh;
     }
   }
 
-  /** The machine's host key, and the one key that its user admits. */
+  /** Returns a machine's SSH files: its host key, and an `authorized_keys` with the lab's only key. */
   filesOf(machine: string, home: string): MachineFile[] {
     return [
       { path: "/etc/ssh/ssh_host_ecdsa_key", content: this.hostPrivateKeys[machine], mode: "0600" },

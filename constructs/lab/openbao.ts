@@ -1,7 +1,6 @@
 /**
- * OpenBao, which speaks Vault's API, where production has a Vault. It
- * initialises itself from its configuration and unseals itself by a static key:
- * a restart needs no operator. Both secrets are in the lab's state only.
+ * OpenBao, the lab's API-compatible stand-in for Vault. It initializes itself from its configuration and unseals with a
+ * static key, so a restart needs no operator. The root token and the seal key are stored only in the lab's state.
  */
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
@@ -14,7 +13,10 @@ import { secretUuid } from "../state/secret-uuid";
 export interface OpenBaoProps extends LabNetworkProps {
   readonly environment: Environment;
   readonly authority: LabAuthority;
-  /** Nodes whose agents resolve Consul's names: OpenBao fetches Nomad's signing keys by such a name. */
+  /**
+   * Addresses of the nodes whose Consul agents serve DNS. OpenBao uses them to resolve the name of Nomad's JWKS
+   * endpoint.
+   */
   readonly dns: string[];
 }
 

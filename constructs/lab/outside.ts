@@ -1,4 +1,4 @@
-/** Machines that the platform meets and does not run: the registry that nodes pull from, and the host that it moves away from. */
+/** Lab machines that the platform uses but does not manage: the image registry and the legacy host. */
 import type { Construct } from "constructs";
 import { CLUSTER_PORTS, serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
@@ -16,10 +16,13 @@ export function registryMachine(scope: Construct, network: LabNetworkProps, { im
   });
 }
 
-/** What a Linux host allows and Docker does not by itself: the lease gives the worker a PID namespace of its own, as a user without rights. */
+/**
+ * Lifts Docker's default restrictions to match a plain Linux host: the lease program, as an unprivileged user, creates
+ * a PID namespace for the worker.
+ */
 const HOST = { securityOpts: ["seccomp=unconfined", "apparmor=unconfined"] };
 
-/** The app as hand-started processes (doubles), with an SSH server. */
+/** Creates the legacy host: test doubles of the app's manually started processes, and an SSH server. */
 export function legacyMachine(
   scope: Construct,
   network: LabNetworkProps,
@@ -33,7 +36,7 @@ export function legacyMachine(
     name: "legacy",
     address: legacy.host.tailnetAddress,
     image: made.image,
-    // It uses the platform's Postgres by its name in Consul, as split DNS lets it.
+    // The legacy host resolves the platform's Postgres by its Consul name, as it would through split DNS.
     ...(node === undefined ? { dns: nodes.map(({ tailnetAddress }) => tailnetAddress) } : { shares: made.nodes[node] }),
     env: {
       ...(node === undefined

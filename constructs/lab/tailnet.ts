@@ -1,7 +1,7 @@
 /**
- * The lab's own tailnet: a control server, and the owner of each machine before
- * foundation is deployed. Its policy is that of an operator who already runs
- * Consul and Vault on a tailnet. Foundation merges the platform's part into it.
+ * The lab's tailnet: a headscale control server, and each machine's owner before foundation is deployed. The initial
+ * policy is that of an operator who already runs Consul and Vault on a tailnet. Foundation merges the platform's rules
+ * into it.
  */
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
@@ -17,10 +17,13 @@ const CONTROL = "control";
 const CA = "/etc/tailnet/ca.pem";
 const KEYS = "/keys";
 const FORWARDING = "/etc/haproxy-forwarding.cfg";
-/** Addresses are given in the order of joining, from the start of this range. They do not reach those that the environment names. */
+/**
+ * Range from which headscale assigns addresses, sequentially from its start. The sequence never reaches the addresses
+ * that the environment names.
+ */
 const PREFIX = "100.126.0.0/15";
 
-/** Of a service of the operator's own. */
+/** Port of one of the operator's own services, which the platform does not use. */
 export const UNRELATED_PORT = 8096;
 
 export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
@@ -28,7 +31,10 @@ export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
   readonly authority: LabAuthority;
 }
 
-/** What a machine needs to join. Each has a key under its own name. */
+/**
+ * The environment variables, files and volume that a machine needs to join the lab's tailnet. The volume has one auth
+ * key file per machine name.
+ */
 export interface Membership {
   readonly env: Readonly<Record<string, string>>;
   readonly files: readonly { readonly path: string; readonly content: string }[];
@@ -62,7 +68,7 @@ export class LabTailnet extends Construct {
         {
           path: "/etc/headscale/members",
           content: labMembers(environment, lab)
-            // The witness joins by foundation's key.
+            // The witness gets no owner here, because it joins with foundation's auth key.
             .map(({ name, address: wanted, owner }) =>
               [name, wanted, name === environment.witness.name && !lab.existing ? "-" : owner].join(" ").concat("\n"),
             )
@@ -79,7 +85,7 @@ export class LabTailnet extends Construct {
       env: {
         CONTROL_SERVER: server,
         SSL_CERT_FILE: CA,
-        // No logs go to Tailscale, and no router is asked for a port.
+        // Send no logs to Tailscale, and request no port mappings from routers.
         TS_NO_LOGS_NO_SUPPORT: "true",
         TS_DISABLE_PORTMAPPER: "1",
       },
@@ -89,7 +95,7 @@ export class LabTailnet extends Construct {
   }
 }
 
-/** Settings with which headscale works without the internet; JSON is YAML. */
+/** Returns a headscale configuration that works without internet access. It is written as JSON, which is valid YAML. */
 function configuration({ consul, nodes }: TailnetEnvironment, server: string, address: string): object {
   const data = (name: string): string => `/var/lib/headscale/${name}`;
   return {
@@ -149,16 +155,19 @@ function existingPolicy(environment: TailnetEnvironment): object {
       // The nodes are the operator's own devices until foundation has checked and tagged them.
       { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
       { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
-      // headscale shows a machine, even an exit node, only to members that may reach it.
+      // headscale lists a machine, even an exit node, only to members that may reach it.
       { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
     ],
     autoApprovers: { exitNode: [EXIT] },
-    // A machine that boots while the control server is down still has its address and its peers.
+    // Cached network maps keep a machine's address and peers if it boots while the control server is down.
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
   };
 }
 
-/** One person's tailnet: their devices reach each other, and everyone reaches one port that the platform does not use. */
+/**
+ * Returns the policy of a single user's tailnet: their devices reach each other, and everyone reaches one port that the
+ * platform does not use.
+ */
 function personalPolicy(operator: string): object {
   return {
     tagOwners: { [OUTSIDE]: [operator] },
@@ -171,7 +180,7 @@ function personalPolicy(operator: string): object {
   };
 }
 
-/** An exit node that the tailnet had before: the platform may use it, and does not run it. */
+/** Creates an exit node that predates the platform. The platform may use it, but does not manage it. */
 export function exitMachine(scope: Construct, network: LabNetworkProps): void {
   new LabMachine(scope, "exit", {
     ...network,
@@ -185,9 +194,10 @@ export function exitMachine(scope: Construct, network: LabNetworkProps): void {
 }
 
 /**
- * The operator's device. Connections to the published ports go through it, so
- * the policy denies them what it denies an operator.
- * @param system makes it a whole machine, on which commands can be typed. @default it only forwards
+ * Creates the operator's tailnet device. Connections to the published ports are forwarded through it, so the tailnet
+ * policy applies to them as it does to an operator.
+ * @param system creates the device as a full machine that can run commands. @default the device only forwards
+ * connections
  */
 export function operatorMachine(
   scope: Construct,
@@ -200,7 +210,8 @@ export function operatorMachine(
   const ways = lab.published.flatMap(({ machine, port, on }) =>
     members.filter(({ name }) => name === machine).map(({ address }) => ({ to: `${address}:${port}`, on })),
   );
-  // The control server is no member. The lab's own authority signed its certificate, and the provider does not know that authority.
+  // The control server is not a tailnet member. HAProxy connects to it over TLS, because the Tailscale provider does
+  // not trust the lab's CA.
   const control = lab.published.filter(({ machine }) => machine === CONTROL);
   const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA}`;
   const all = [...ways, ...control.map(({ on }) => ({ to: api, on }))];

@@ -1,6 +1,7 @@
 /**
- * The lab's witness joins as the one at Vultr does: by foundation's key, which is good once. Vultr hands the key over
- * in user data; a container has none, so the engine brings it. A witness that is made anew is given another key.
+ * Joins the lab's witness to the tailnet with foundation's single-use auth key, like a Vultr witness. Vultr delivers
+ * the key in user data; a container has none, so the key is written with `docker exec`. A recreated witness gets a new
+ * key.
  */
 import { Fn, type ITerraformDependable, type LocalExecProvisioner } from "cdktf";
 import { Construct } from "constructs";
@@ -11,18 +12,18 @@ import { lastingKeyDescription } from "../tailnet/witness-name";
 import { TerraformData } from "../state/terraform-data";
 import { containerName } from "./names";
 
-/** Where the machine waits for the key (lab/tailnet-node). */
+/** File in which the witness expects its auth key (lab/tailnet-node). */
 const KEY = "/var/lib/tailscale/key";
 
 export interface WitnessJoinProps {
   readonly environment: Environment;
-  /** Id of the container. */
+  /** ID of the witness's container. */
   readonly machineId: string;
   readonly tailnet: Tailnet;
 }
 
 export class WitnessJoin extends Construct {
-  /** It is on the tailnet, at the environment's address. */
+  /** Completes once the witness is on the tailnet, at the address that the environment names. */
   readonly joined: ITerraformDependable;
 
   constructor(scope: Construct, id: string, { environment, machineId, tailnet }: WitnessJoinProps) {
@@ -30,18 +31,21 @@ export class WitnessJoin extends Construct {
     const { name, tailnetAddress } = environment.witness;
     this.joined = new TerraformData(this, "key", {
       triggersReplace: { machine: machineId },
-      // Terraform hides what a command with a secret says, so waiting is another one.
+      // Terraform suppresses the output of a command that receives a secret, so the wait is a separate command.
       provisioners: [
         inside(name, GIVE, { KEY: tailnet.witnessAuthKey }),
         inside(name, `address=${tailnetAddress}\n${WAIT}`),
       ],
-      // The control server starts anew to give the witness its address: nothing else may be asking it.
+      // The control server restarts to assign the witness's address, so no other request to it may be in flight.
       dependsOn: tailnet.nodes,
     });
   }
 }
 
-/** Another container gets another key, by another description. A lab that was interrupted may go on much later. */
+/**
+ * Returns the description and lifetime of the lab witness's auth key. The description contains the container ID, so a
+ * new container gets a new key. The lifetime is long, because an interrupted lab may be resumed much later.
+ */
 export function labWitnessKey(
   environment: Environment,
   machineId: string,
@@ -53,7 +57,7 @@ export function labWitnessKey(
   };
 }
 
-/** Runs a script in the machine; what KEY holds is its input. */
+/** Returns a provisioner that runs a script inside a lab machine, with the variable KEY as its standard input. */
 export function inside(
   machine: string,
   script: string,

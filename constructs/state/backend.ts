@@ -1,4 +1,4 @@
-/** Where a stack keeps its state: in files, or in HCP Terraform with one workspace a stack. */
+/** Configures a stack's state backend: local files, or one HCP Terraform workspace per stack. */
 import {
   DataTerraformRemoteState,
   LocalBackend,
@@ -9,7 +9,10 @@ import {
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 
-/** cdktf runs Terraform in cdktf.out/stacks/<stack>: paths are relative to there, so no machine's path is in the output. */
+/**
+ * Path to the project root from cdktf.out/stacks/<stack>, where cdktf runs Terraform. A relative path keeps the output
+ * machine-independent.
+ */
 const FROM_STACK_FOLDER = "../../..";
 
 export function configureBackend(stack: TerraformStack, backend: Environment["backend"]): void {
@@ -31,13 +34,13 @@ interface HcpBackendProps {
   readonly hostname: string;
   readonly organization: string;
   readonly project: string;
-  /** By name, never by tags: only a named workspace's outputs can be read by the next stack. */
+  /** Workspace name. Tags are never used, because the next stack can read outputs only from a named workspace. */
   readonly workspace: string;
 }
 
 /**
- * The `cloud` block. cdktf has a class for it, which runs `terraform version` when
- * it validates: synth would need Terraform, for a minimum (1.1) that is long past.
+ * Renders Terraform's `cloud` block. cdktf's own class runs `terraform version` during validation, which would make
+ * synth require Terraform only to check a long-obsolete minimum version (1.1).
  */
 class HcpBackend extends TerraformBackend {
   constructor(
@@ -53,7 +56,7 @@ class HcpBackend extends TerraformBackend {
   }
 
   override toMetadata(): unknown {
-    // What cdktf-cli looks at to know that runs happen elsewhere; any other host is an Enterprise installation.
+    // cdktf-cli reads this field to detect remote runs. Any host other than app.terraform.io is Terraform Enterprise.
     return { ...(super.toMetadata() as object), cloud: this.hcp.hostname === "app.terraform.io" ? "tfc" : "tfe" };
   }
 

@@ -1,4 +1,4 @@
-/** Terraform's memory of the state that a stack's folder was initialized for. */
+/** Reads and clears the backend that `terraform init` recorded in a stack's directory. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 import * as z from "zod";
@@ -19,10 +19,10 @@ const backendSchema = z.discriminatedUnion("type", [
 ]);
 
 /**
- * Releases before this one initialized every environment in one folder. Left there, another environment's state is what
- * Terraform offers to "migrate": a copy of it over this one's. A state that this environment itself had before stays
- * remembered, since that migration is due.
- * @param outdir output folder of the environment, after a synth
+ * Deletes each stack's recorded backend if it belongs to another environment. Earlier releases initialized all
+ * environments in one directory, and Terraform would offer to "migrate" the other environment's state over this one's.
+ * A record of this environment's own previous backend is kept, because that migration is intended.
+ * @param outdir the environment's output directory, after a synth
  * @param others backends of the other environments
  */
 export function forgetOtherStates(outdir: string, stacks: readonly string[], others: readonly Backend[]): void {
@@ -31,7 +31,10 @@ export function forgetOtherStates(outdir: string, stacks: readonly string[], oth
   }
 }
 
-/** What a stack's folder was initialized for: type and configuration, as Terraform wrote them; undefined when it was for nothing. */
+/**
+ * Returns the backend type and configuration that `terraform init` recorded for a stack, or undefined if it is not
+ * initialized.
+ */
 export function rememberedBackend(outdir: string, stack: string): unknown {
   const file = memoryOf(outdir, stack);
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as { backend?: unknown }).backend : undefined;
@@ -40,7 +43,10 @@ export function rememberedBackend(outdir: string, stack: string): unknown {
 const memoryOf = (outdir: string, stack: string): string =>
   join(outdir, "stacks", stack, ".terraform", "terraform.tfstate");
 
-/** @param backend its type and configuration; of one that is not known, nothing is */
+/**
+ * Returns whether a recorded backend points to the stack's state in any of the `others` backends.
+ * @param backend type and configuration, as Terraform recorded them. An unrecognized backend matches nothing
+ */
 export function isStateOfAny(backend: unknown, stack: string, others: readonly Backend[]): boolean {
   const { data } = backendSchema.safeParse(backend);
   return data !== undefined && others.some((other) => isStateOf(data, other, stack));

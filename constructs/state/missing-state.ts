@@ -1,10 +1,16 @@
-/** The CA file shows that foundation was deployed. Beside it, an empty state is a lost state, not a first deploy. */
+/**
+ * Detects a lost Terraform state. Nomad's CA file shows that foundation was deployed, so an empty state is then a lost
+ * state, not a first deploy.
+ */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
 
-/** @param state where foundation's state should be */
+/**
+ * Returns the error for a deployed environment whose foundation state is missing.
+ * @param state expected location of foundation's state
+ */
 export function missingStateError({ name, nomad: { authorityFile } }: Environment, state: string): ProblemError {
   return new ProblemError(
     "state-missing",
@@ -15,7 +21,10 @@ export function missingStateError({ name, nomad: { authorityFile } }: Environmen
   );
 }
 
-/** Checks local states. A stack that has its own state can be deployed without foundation's. */
+/**
+ * Returns an error if a deployed environment's local state is missing. A stack that has its own state can be deployed
+ * without foundation's.
+ */
 export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
   const { backend, nomad } = env;
   if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.authorityFile)) return undefined;
@@ -29,15 +38,16 @@ function isEmpty(file: string): boolean {
     const { resources = [] } = JSON.parse(readFileSync(file, "utf8").trim() || "{}") as { resources?: unknown[] };
     return resources.length === 0;
   } catch {
-    // Terraform refuses an unreadable state itself.
+    // Terraform itself rejects an unreadable state.
     return false;
   }
 }
 
 /**
- * Makes Terraform itself refuse to plan a stack, or lifts that refusal. Synth cannot fail instead: it does not know
- * whether cdktf will deploy, and must work in a fresh clone. A separate file keeps cdk.tf.json the same on every machine.
- * @param folder of the synthesized stack
+ * Writes a file that makes Terraform refuse to plan a stack, or removes it if there is no problem. Synth cannot fail
+ * instead: it does not know whether cdktf will deploy, and must work in a fresh clone. A separate file keeps
+ * cdk.tf.json the same on every machine.
+ * @param folder directory of the synthesized stack
  */
 export function setPlanRefusal(folder: string, problem: Error | undefined): void {
   const file = join(folder, "missing-state.tf.json");

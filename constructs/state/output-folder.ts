@@ -1,4 +1,4 @@
-/** The folder where an environment keeps its synthesized stacks, and Terraform what it needs for them. */
+/** Manages an environment's output directory, which contains its synthesized stacks and Terraform's working files. */
 import {
   existsSync,
   mkdirSync,
@@ -14,11 +14,12 @@ import { basename, dirname, join, relative } from "node:path";
 import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 
 /**
- * Puts what a synth writes into the environment's own folder.
- * @param synthesize writes the stacks to a folder that it is given
- * @param asked folder in which cdktf will look. In its default, `cdktf.out`, it finds a manifest that points to the environment's folder; any other takes the stacks itself. @default nobody looks
- * @returns the folder
- * @throws what the synth throws; no stack is left in the folder then
+ * Runs a synth and moves the result into the environment's output directory.
+ * @param synthesize writes the stacks to the given directory
+ * @param asked directory that cdktf will read. The default, `cdktf.out`, gets a manifest that points to the
+ * environment's directory; any other gets the stacks themselves. @default none: cdktf is not the caller
+ * @returns the directory that contains the stacks
+ * @throws the synth's error, after removing all stack files from the directory
  */
 export function writeInPlace(environment: string, synthesize: (outdir: string) => void, asked?: string): string {
   const own =
@@ -43,7 +44,10 @@ export function writeInPlace(environment: string, synthesize: (outdir: string) =
   return own;
 }
 
-/** Terraform may be reading what lies there: a text that is the same is left alone, another is there at once. */
+/**
+ * Moves synthesized stacks into place. Terraform may be reading them, so unchanged files are left alone and changed
+ * files are replaced atomically.
+ */
 function replaceStacks(from: string, to: string): void {
   const files = stackFiles(from);
   for (const gone of stackFiles(to).filter((file) => !files.includes(file))) rmSync(join(to, gone));
@@ -54,7 +58,7 @@ function replaceStacks(from: string, to: string): void {
   }
 }
 
-/** Paths of the stacks' texts below an output folder. */
+/** Returns the paths of the stacks' cdk.tf.json files, relative to the output directory. */
 export function stackFiles(outdir: string): string[] {
   const folder = join(outdir, "stacks");
   const files = (existsSync(folder) ? readdirSync(folder) : []).map((stackId) =>
@@ -70,7 +74,7 @@ interface Manifest {
   readonly stacks: Readonly<Record<string, Record<(typeof STACK_PATHS)[number], string>>>;
 }
 
-/** Writes a manifest to the folder where cdktf looks, with the paths of another folder's stacks. */
+/** Writes a manifest to the directory that cdktf reads, pointing to the stacks in the environment's own directory. */
 function pointTo(own: string, asked: string): void {
   const manifest = JSON.parse(readFileSync(join(own, MANIFEST), "utf8")) as Manifest;
   for (const stack of Object.values(manifest.stacks)) {

@@ -1,4 +1,4 @@
-/** A stack in which only providers, and locals made for it, refer to other stacks. */
+/** Base class for stacks in which only providers and `FromOtherStack` locals may refer to other stacks. */
 import {
   DefaultTokenResolver,
   StringConcat,
@@ -9,15 +9,17 @@ import {
 } from "cdktf";
 import { withFastResolution } from "./token-resolution";
 
-/** A value of another stack, for what is no provider: use its `expression`. */
+/**
+ * A local that imports a value from another stack. Anything other than a provider must use its `expression` to refer to
+ * that value.
+ */
 export class FromOtherStack extends TerraformLocal {}
 
 /**
- * Before it synthesizes, cdktf resolves every element once, only to find references to
- * other stacks, a quarter of the time of synth. Here they are looked for where they are:
- * in providers, since what crosses is the authority that a provider trusts, and in
- * `FromOtherStack`.
- * `danglingReferences` fails synth for one anywhere else.
+ * A stack that searches only its providers and `FromOtherStack` locals for cross-stack references. By default, cdktf
+ * resolves every element an extra time to find them, which takes a quarter of synth time. Providers are searched
+ * because they receive the CA certificate from another stack. `danglingReferences` fails the synth if a reference
+ * occurs anywhere else.
  */
 export abstract class PlatformStack extends TerraformStack {
   override prepareStack(): void {
@@ -39,7 +41,7 @@ interface Declared {
   readonly data?: Readonly<Record<string, object>>;
 }
 
-/** Addresses of a stack's resources and data sources. */
+/** Returns the addresses of the resources and data sources in a synthesized stack. */
 function addresses(text: string): string[] {
   const { resource = {}, data = {} } = JSON.parse(text) as Declared;
   const of = (prefix: string, types: Readonly<Record<string, object>>) =>
@@ -48,8 +50,8 @@ function addresses(text: string): string[] {
 }
 
 /**
- * References that point nowhere: a stack names what only another one declares.
- * @param stacks id and synthesized text of each
+ * Returns an error message for each reference to a resource or data source that only another stack declares.
+ * @param stacks each stack's ID and synthesized JSON
  */
 export function danglingReferences(stacks: readonly (readonly [id: string, text: string])[]): string[] {
   const declared = stacks.map(([id, text]) => [id, new Set(addresses(text))] as const);

@@ -1,4 +1,7 @@
-/** State files hold the cluster's keys and tokens, and Terraform creates them readable by every user. */
+/**
+ * Restricts access to state files. They contain the cluster's keys and tokens, and Terraform creates them
+ * world-readable.
+ */
 import { chmodSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { STACK_IDS } from "../../contracts/stacks";
@@ -7,13 +10,16 @@ import type { Environment } from "../../environments/schema";
 
 const isState = (name: string): boolean => name.includes(".tfstate");
 
-/** Restricts existing states to their owner, and their folder too, which covers the files that Terraform creates later. */
+/**
+ * Makes existing state files accessible only to their owner. Their directory is restricted too, which protects files
+ * that Terraform creates later.
+ */
 export function makeStatesPrivate({ name, backend }: Environment, outdir = outputFolder(name)): void {
   // After a move to HCP Terraform, the old files stay until the operator removes them.
   const states = backend.kind === "local" ? backend.folder : join(".gvfx", "state", name);
   wherePermitted(() => {
     if (backend.kind === "local") mkdirSync(states, { recursive: true, mode: 0o700 });
-    // A folder with other content, such as the checkout, is not ours to close.
+    // Leave the permissions of a directory with other content, such as the checkout, unchanged.
     if (readdirSync(states).every((file) => isState(file) || file.startsWith("."))) chmodSync(states, 0o700);
   });
   // Terraform writes errored.tfstate beside the stack when the backend fails.
@@ -22,7 +28,10 @@ export function makeStatesPrivate({ name, backend }: Environment, outdir = outpu
       if (file.isFile() && isState(file.name)) wherePermitted(() => chmodSync(join(folder, file.name), 0o600));
 }
 
-/** Synth also runs where the states are absent or another user's, as in a pull request's pipeline. */
+/**
+ * Runs `action`, ignoring missing-file and permission errors. Synth also runs where the states are absent or belong to
+ * another user, as in a pull request's pipeline.
+ */
 function wherePermitted<T>(action: () => T): T | undefined {
   try {
     return action();

@@ -1,16 +1,19 @@
-/** A UUID that no plan and no apply prints. */
+/** A random UUID that Terraform never prints in a plan or apply. */
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Fn, type TerraformResourceLifecycle } from "cdktf";
 import type { Construct } from "constructs";
 
 export interface SecretUuid {
-  /** Sensitive. */
+  /** The UUID, as a Terraform expression. Sensitive. */
   readonly uuid: string;
-  /** The bytes that it is cut from, for a hash that tells when it changed. Sensitive. */
+  /** The UUID's random bytes in hex, which can be hashed to detect a change. Sensitive. */
   readonly hex: string;
 }
 
-/** Cut from random bytes: `random_uuid` shows its value, as its id, in every plan and apply (measured). */
+/**
+ * Creates a secret UUID from `random_bytes`. `random_uuid` would print its value, as its ID, in every plan and apply
+ * (measured).
+ */
 export function secretUuid(scope: Construct, id: string, lifecycle?: TerraformResourceLifecycle): SecretUuid {
   const { hex } = new Bytes(scope, id, { length: 16, lifecycle });
   const part = (offset: number, length: number): string => Fn.substr(hex, offset, length);

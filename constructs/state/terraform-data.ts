@@ -1,16 +1,15 @@
 /**
- * Terraform's built-in `terraform_data`. cdktf has a class for it, which runs
- * `terraform version` for each instance when it validates: synth would need Terraform,
- * and be slower for every one. The version that it asks for, 1.4, is below the oldest
- * that these stacks work with anyway.
+ * Terraform's built-in `terraform_data` resource. cdktf's own class runs `terraform version` for each instance during
+ * validation, which would make synth slower and require Terraform. The version that it checks for, 1.4, is older than
+ * these stacks' minimum anyway.
  */
 import { TerraformResource, type TerraformMetaArguments } from "cdktf";
 import type { Construct } from "constructs";
 
 export interface TerraformDataConfig extends TerraformMetaArguments {
-  /** Kept in the state and given back as `output`. */
+  /** Value that is stored in the state and exposed as the `output` attribute. */
   readonly input?: Readonly<Record<string, unknown>>;
-  /** Replaces the resource when it changes. */
+  /** Values that replace the resource when they change. */
   readonly triggersReplace?: Readonly<Record<string, unknown>>;
 }
 
@@ -29,7 +28,7 @@ export class TerraformData extends TerraformResource {
     });
   }
 
-  /** A token; known again at plan unless the resource is replaced. */
+  /** The resource's ID as a token. It is known at plan time unless the resource is being replaced. */
   get id(): string {
     return this.getStringAttribute("id");
   }

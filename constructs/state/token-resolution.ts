@@ -1,19 +1,23 @@
 /**
- * cdktf resolves a stack twice, and each time builds a context and runs several searches for every key and value.
- * Few of them hold a token. This copies the literals and passes only the rest to cdktf.
+ * Speeds up cdktf's token resolution. cdktf resolves a stack twice, and each time builds a context and runs several
+ * searches for every key and value, although few contain a token. This module copies literals directly and passes only
+ * the rest to cdktf.
  */
 import { Token, Tokenization, type ResolveOptions } from "cdktf";
 
 const resolveAll = Tokenization.resolve;
 
-/** Runs synchronous `work` with the shortcut installed: cdktf has no option for a stack's resolver. */
+/**
+ * Runs synchronous `work` with `Tokenization.resolve` replaced by the faster version. cdktf has no option to set a
+ * stack's resolver.
+ */
 export function withFastResolution<T>(work: () => T): T {
   const previous = Tokenization.resolve;
   Tokenization.resolve = (value: unknown, options) => {
     try {
       return resolveTokens(value, options);
     } catch {
-      // cdktf's error names the path of the bad value only when it starts from the root.
+      // Resolve again with cdktf alone: its error names the path of the bad value only if it starts from the root.
       return resolveAll(value, options);
     }
   };
@@ -26,7 +30,7 @@ export function withFastResolution<T>(work: () => T): T {
 
 function resolveTokens(value: unknown, options: ResolveOptions): unknown {
   if (isLiteral(value)) return value;
-  // A list token is encoded in an element, and a map token in a key: cdktf needs those containers whole.
+  // A list token is encoded in an element, and a map token in a key, so cdktf must receive such lists and maps intact.
   if (Array.isArray(value) && value.every((item) => typeof item === "object" || isLiteral(item)))
     return value.map((item) => resolveTokens(item, options)).filter((item) => item !== undefined);
   if (!isPlainObject(value) || !Object.keys(value).every(isLiteral)) return resolveAll(value, options);
@@ -38,7 +42,7 @@ function resolveTokens(value: unknown, options: ResolveOptions): unknown {
   return result;
 }
 
-/** Number tokens are negative, and about -1e+289 when printed into a string. */
+/** Matches a token inside a string. Number tokens are negative, and print as about -1e+289. */
 const TOKEN_MARKER = /\{TfToken\[|e\+\d{3}/;
 
 function isLiteral(value: unknown): boolean {

@@ -1,6 +1,6 @@
 /**
- * Every path that the platform needs, and why. Least privilege by role: exact
- * protocols and ports, and no path between roles that do not talk.
+ * The tailnet grants that the platform needs, each with its purpose. They follow least privilege by role: exact
+ * protocols and ports, and no access between roles that do not communicate.
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
 import type { AppNode } from "../../environments/schema";
@@ -23,7 +23,7 @@ const tcp = (...ports: readonly (number | string)[]): string[] => unique(ports.m
 const udp = (...ports: readonly (number | string)[]): string[] => unique(ports.map((port) => `udp:${port}`));
 
 const DNS = [`tcp:${P.dns}`, `udp:${P.dns}`];
-/** Allocations are published on ports that Nomad chooses. */
+/** Nomad's dynamic port range, on which allocations are published. */
 const ALLOCATIONS = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
 
 /** Whether the platform's witness is one of the exit nodes. */
@@ -40,12 +40,15 @@ export function accessGrants(environment: TailnetEnvironment, tags: TailnetTags)
   ].filter(({ src, dst }) => src.length > 0 && dst.length > 0);
 }
 
-/** SSH ports of the machines that carry the server tag. */
+/** Returns the SSH ports of the machines that have the server tag. */
 export function serverSshPorts({ nodes, witness }: TailnetEnvironment): number[] {
   return [...new Set([...nodes, witness].map(({ ssh }) => sshPort(ssh)))];
 }
 
-/** Where a machine's SSH server listens: a port on loopback is forwarded to it, and says nothing of its own. */
+/**
+ * Returns the port on which a machine's SSH server listens. A configured port on loopback is only a forwarded port, so
+ * the standard port is assumed.
+ */
 export function sshPort({ host, port }: AppNode["ssh"]): number {
   return host === "127.0.0.1" ? P.ssh : port;
 }
@@ -130,7 +133,8 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
       purpose: "Consul agents reach their servers; the worker renews its lease",
     },
     { src: consul, dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
-    // Among servers that are all elsewhere, the operator's own rules are not touched by tagging.
+    // Needed only if a Consul server runs on a node. Otherwise tagging the nodes does not affect the operator's own
+    // rules between the servers.
     ...(consulServersOnNodes(environment).length > 0
       ? [
           {
@@ -186,7 +190,8 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
           {
             src: [tags.app],
             dst: ["autogroup:internet"],
-            // Not narrowed to HTTPS: a node that uses an exit node sends everything by it, its DNS, its clock and its image pulls too.
+            // Not restricted to HTTPS: a node that uses an exit node sends all traffic through it, including DNS, time
+            // synchronization and image pulls.
             ip: ["*"],
             via: exits,
             purpose: "the worker and the API reach the exchange from an exit node's address",
@@ -196,10 +201,10 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
   ];
 }
 
-/** Of the screen, where there is one. */
+/** Returns the metrics dashboard's port as a list, which is empty if metrics are disabled. */
 export const metricsPort = ({ metrics }: TailnetEnvironment): number[] => (metrics ? [metrics.port] : []);
 
-/** Ports of the hand-started processes. */
+/** Returns the ports of the legacy processes, grouped by who must reach them. */
 export function legacyPorts({ legacy }: TailnetEnvironment): {
   readonly gateway: readonly number[];
   readonly users: readonly number[];
@@ -215,7 +220,7 @@ export function legacyPorts({ legacy }: TailnetEnvironment): {
   };
 }
 
-/** Paths that exist only while the hand-started processes do. */
+/** Returns the grants that are needed only until the legacy processes are retired. */
 function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
   const { legacy, tailnet, ports, dataMove } = environment;
   if (legacy.retired) return [];

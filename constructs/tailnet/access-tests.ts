@@ -1,12 +1,11 @@
 /**
- * What must be reachable and what must not. Tailscale itself checks it each time the
- * policy changes. Written by hand: tests derived from the grants would agree with any
- * mistake in them.
+ * Tailnet policy tests: the connections that must be allowed and denied. Tailscale runs them on every policy change.
+ * They are written separately from the grants, because derived tests would repeat any mistake in the grants.
  *
- * Before the first deploy the nodes carry no tag yet, and a test that depends on a device would refuse
- * the policy that tags need. So a test names an address only to accept what a grant gives to that address.
- * An entry without an address or a shared tag asks about the platform's tags or about others', never both:
- * merge.ts tells by the tags who owns it.
+ * Before the first deploy the nodes have no tags, and a test that depends on a device would reject the policy that
+ * defines those tags. A test therefore names an address only to accept what a grant allows for that address. An entry
+ * without an address or a shared tag targets either the platform's tags or other tags, never both, because merge.ts
+ * determines an entry's owner from its tags.
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
@@ -27,7 +26,10 @@ import {
 
 const at = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
   [hosts].flat().flatMap((host) => unique(ports).map((port) => `${host}:${port}`));
-/** What a machine that is named by address is denied depends on the operator's rules for its owner. */
+/**
+ * Returns the selectors that are not addresses. Denials cannot be tested for an address, because they depend on the
+ * operator's rules for the device's owner.
+ */
 const tagsAmong = (selectors: readonly string[]): string[] => unique(selectors.filter((it) => !isAddress(it)));
 const accept = (src: string, proto: "tcp" | "udp", ...targets: readonly string[]): AccessTest => ({
   src,
@@ -49,7 +51,10 @@ export function accessTests(environment: TailnetEnvironment, tags: TailnetTags):
   ].filter(({ accept = [], deny = [] }) => accept.length + deny.length > 0);
 }
 
-/** The Consul servers as a denial can name them: those on the nodes by the nodes' tag. */
+/**
+ * Returns the tags by which a deny test names the Consul servers. Servers on the nodes are named by the nodes' server
+ * tag.
+ */
 function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[] {
   return tagsAmong([
     ...consulServers(environment),
@@ -59,7 +64,7 @@ function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[
 
 const vaultDenied = (environment: TailnetEnvironment): string[] => at(tagsAmong(vaultServers(environment)), P.vault);
 
-/** Consul and Vault, for a source that may reach neither. The platform's tags get an entry of their own. */
+/** Returns tests that deny a source access to Consul and Vault. The platform's own tags are in a separate entry. */
 function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const ports = [P.consulRpc, ...consulApiPorts(environment)];
   const consul = consulTags(environment, tags);
@@ -85,8 +90,8 @@ function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetT
 }
 
 /**
- * For whom the tests ask what users reach: the users' group. Tailscale's tests know no autogroup, so for
- * `autogroup:member` it is a member who is no operator. Undefined when there is none.
+ * Returns the source for tests of user access: the users' group. Tailscale's tests do not support autogroups, so for
+ * `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
  */
 function userOf({ tailnet: { userGroup, userGroupMembers, operators } }: TailnetEnvironment): string | undefined {
   return userGroup.startsWith("group:") ? userGroup : userGroupMembers.find((member) => !operators.includes(member));
@@ -114,7 +119,8 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
           deny(user, "udp", ...at(tags.server, P.nomadSerf), ...at(tags.app, P.consulSerfLan)),
           ...denyStores(user, environment, tags),
         ];
-  // Tailscale's tests do not count an owner or administrator as a member, so only a group can be tested for what is reachable.
+  // Tailscale's tests do not count an owner or administrator as a member, so allowed access can be tested only for a
+  // group.
   const userReach = user?.startsWith("group:")
     ? [
         accept(user, "tcp", ...at(tags.app, ports.frontend, ports.api, P.dns)),
@@ -224,19 +230,20 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
   );
   const server = at(tags.server, ...ssh, P.nomadHttp, P.nomadRpc, P.nomadSerf);
   return [
-    // A client needs one port of a server, and never its gossip or its API.
+    // A Nomad client needs only a server's RPC port, never its gossip port or HTTP API.
     deny(tags.app, "tcp", ...at(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
     deny(tags.app, "udp", ...at(tags.server, P.nomadSerf)),
-    // The witness carries both tags, and neither gives it a way to the app or to secrets.
+    // The witness has both tags, and neither may give it access to the app or to secrets.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
       deny(src, "tcp", ...vaultDenied(environment)),
     ]),
-    // Consul and Vault verify identities; they are no clients of the app.
+    // Consul and Vault only verify workload identities, and need no access to the app.
     ...tagsAmong([...consulServers(environment), ...vaultServers(environment)]).map((src) =>
       deny(src, "tcp", ...app, ...data, ...at(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
     ),
-    // The machine that plans a pull request runs that request's code. It reaches Nomad's API, with a read-only token, and nothing else.
+    // The machine that plans a pull request runs that request's code. It may reach only Nomad's API, with a read-only
+    // token.
     ...(tailnet.reviewTag
       ? [
           accept(tailnet.reviewTag, "tcp", ...at(tags.server, P.nomadHttp)),
@@ -244,7 +251,7 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
           ...denyStores(tailnet.reviewTag, environment, tags),
         ]
       : []),
-    // Any other device of the tailnet, and with it every rule for "*" or for all tagged devices.
+    // The stranger tag represents any other device, so this also catches rules for "*" or for all tagged devices.
     deny(
       tags.stranger,
       "tcp",
@@ -306,6 +313,6 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
     deny(host, "tcp", ...vaultDenied(environment)),
     deny(tags.stranger, "tcp", ...at(host, sshPort(legacy.host.ssh), ...own.operators)),
   ];
-  // A host that keeps its user's identity has whatever else the operator's rules give that user.
+  // Omit the deny tests for an untagged legacy host: it also has whatever access the operator's rules give its user.
   return isAddress(host) ? tests.filter((test) => !test.deny) : tests;
 }

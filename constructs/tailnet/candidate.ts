@@ -1,6 +1,6 @@
 /**
- * The tailnet's policy with the platform's part in it, for Tailscale to validate before anything is deployed.
- * What a deploy posts is merged by Terraform (merge.ts); a test holds the two to the same entries.
+ * Merges the platform's rules into the live tailnet policy in TypeScript, so that Tailscale can validate the result
+ * before a deploy. The deploy itself merges in Terraform (merge.ts); a test checks that both produce the same entries.
  */
 import { isDeepStrictEqual } from "node:util";
 import { mergeSubject } from "./merge";
@@ -19,16 +19,20 @@ const without = (value: unknown, keys: readonly string[]): LivePolicy =>
 const allIn = (values: readonly string[], known: readonly string[]): boolean =>
   values.length > 0 && values.every((value) => known.includes(value));
 
-/** Tailscale reads keys without regard to case. */
+/** Returns an object's property regardless of the key's case, as Tailscale reads it. */
 function field(value: unknown, name: string): unknown {
   return Object.entries(entries(value)).find(([key]) => key.toLowerCase() === name)?.[1];
 }
 
-/** A policy without grants and without acls lets every device reach every other; the platform's grants would end that. */
+/**
+ * Returns whether a policy has neither `grants` nor `acls`, which lets every device reach every other. Adding the
+ * platform's grants would end that access.
+ */
 export function allowsAllImplicitly(live: LivePolicy): boolean {
   return field(live, "acls") === undefined && field(live, "grants") === undefined;
 }
 
+/** Returns the live tailnet policy with the platform's entries merged in. */
 export function candidatePolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
   const ours = mergeSubject(environment);
   const isOurGrant = (grant: unknown): boolean => {

@@ -1,6 +1,9 @@
-/** Terraform expressions that read a policy file, and the names of the locals that hold it. */
+/**
+ * Builders of Terraform expressions that read a tailnet policy file, and the names of the locals that store the
+ * results.
+ */
 
-/** Names of the locals, the same in every stack. */
+/** Names of the Terraform locals for the tailnet policy merge. They are the same in every stack. */
 export const LOCAL = {
   ours: "tailnet_ours",
   live: "tailnet_live",
@@ -9,46 +12,57 @@ export const LOCAL = {
   liveTests: "tailnet_live_tests",
   grants: "tailnet_grants",
   tests: "tailnet_tests",
-  /** Whose devices are approved as exit nodes by themselves. */
+  /** Owners whose devices are approved as exit nodes automatically. */
   exitNodes: "tailnet_exit_nodes",
   merged: "tailnet_merged",
-  /** The text to post. */
+  /** The policy text that is sent to Tailscale. */
   policy: "tailnet_policy",
-  /** The three nodes, with the addresses, tags and owner that their devices have now. */
+  /** The three nodes, with their devices' current addresses, tags and owner. */
   nodes: "tailnet_nodes",
-  /** IPv4 addresses of the devices that carry each of the operator's own tags. */
+  /** IPv4 addresses of the devices that have each of the operator's own tags. */
   carriers: "tailnet_carriers",
-  /** Which of the nodes' addresses each IP set holds. */
+  /** The node addresses that each IP set contains. */
   ipSets: "tailnet_ip_sets",
-  /** The operator's ACLs and grants in one shape. */
+  /** The operator's ACLs and grants, normalized to one structure. */
   operatorRules: "tailnet_operator_rules",
-  /** Those that open a port of the platform, each as a line of text. */
+  /** The operator's rules that open a platform port to a disallowed source, each as a line of text. */
   wideRules: "tailnet_wide_rules",
-  /** Those that name a node by its user, as JSON texts. */
+  /** The operator's rules that match a node by its user, and stop matching once it is tagged, as JSON strings. */
   lapsingRules: "tailnet_lapsing_rules",
 } as const;
 
 /** Locals by their key in {@link LOCAL}. */
 export type Locals = Partial<Record<keyof typeof LOCAL, unknown>>;
 
+/** Wraps HCL in a single-line Terraform interpolation. */
 export const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
+/** Returns the HCL reference to one of the locals in {@link LOCAL}. */
 export const local = (name: keyof typeof LOCAL): string => `local.${LOCAL[name]}`;
+/** Returns the HCL reference to a field of the platform's part of the policy (`MergeSubject`). */
 export const ours = (field: string): string => `${local("ours")}.${field}`;
 
-/** Tailscale reads keys without regard to case, and older policies capitalize them. */
+/**
+ * Returns HCL that converts an object's keys to lower case. Tailscale ignores the case of keys, and older policies
+ * capitalize them.
+ */
 export const lowerKeys = (object: string): string => `{for key, value in ${object} : lower(key) => value}`;
+/** Returns HCL for a list section of the live policy, or an empty list if it is absent. */
 export const listSection = (section: string): string =>
   `try([for entry in ${local("sections")}.${section} : entry], [])`;
+/** Returns HCL for a map section of the live policy, or an empty map if it is absent. */
 export const mapSection = (section: string): string =>
   `try({for key, value in ${local("sections")}.${section} : key => value}, {})`;
 
-/** `body` with `name` bound to `value`; HCL has no `let`. */
+/** Returns HCL that evaluates `body` with `name` bound to `value`, since HCL has no `let`. */
 export const bind = (name: string, value: string, body: string): string => `[for ${name} in [${value}] : ${body}][0]`;
 
-/** Host of "host:ports"; IPv6 addresses are in brackets. */
+/** Returns HCL that extracts the host from "host:ports", removing the brackets of an IPv6 address. */
 export const hostOf = (target: string): string => `trim(try(regex("^(.*):[^:]*$", ${target})[0], ${target}), "[] ")`;
 
-/** A list of entries such as "tcp:80-90", "443" or "*" as `{proto, low, high}`. What cannot be read counts as every port. */
+/**
+ * Returns HCL that parses entries such as "tcp:80-90", "443" or "*" into `{proto, low, high}`. Unparsable ports count
+ * as all ports.
+ */
 export const portRanges = (entries: string): string => `flatten([
   for parts in [for item in ${entries} : regex("^(?:([^:]*):)?(.*)$", lower(trimspace(item)))] : [
     for proto in ["tcp", "udp"] : [
@@ -61,5 +75,6 @@ export const portRanges = (entries: string): string => `flatten([
   ]
 ])`;
 
+/** Returns HCL that tests whether two port ranges overlap. */
 export const overlaps = (a: string, b: string): string =>
   `(${a}.proto == ${b}.proto && ${a}.low <= ${b}.high && ${b}.low <= ${a}.high)`;

@@ -1,4 +1,4 @@
-/** The tailnet's part of the platform: policy, tags of the nodes, DNS, and the witness's way in. */
+/** The platform's tailnet resources: the policy, node tags, split DNS and the witness's auth key. */
 import {
   TerraformLocal,
   TerraformStack,
@@ -33,33 +33,39 @@ import { createsWitnessKey } from "./requirements";
 import { lastingKeyDescription } from "./witness-name";
 import { TerraformData } from "../state/terraform-data";
 
-/** The machine is made in the same apply and joins within minutes; an hour covers a slow one, and a key left over is worthless soon after. */
+/**
+ * Lifetime of the witness's auth key. The machine is created in the same apply and joins within minutes. An hour allows
+ * for a slow boot, and an unused key expires soon.
+ */
 const WITNESS_KEY_LIFE = Duration.hours(1);
 
 export interface TailnetProps {
-  /** `hasTailnet` narrows an environment to one that has a tailnet. */
+  /** An environment that has a tailnet. Narrow the type with `hasTailnet`. */
   readonly environment: TailnetEnvironment;
-  /** Another description makes another key. @default one that never changes */
+  /** Description of the witness's auth key. Changing it creates a new key. @default a constant description */
   readonly witnessKeyDescription?: string;
-  /** @default an hour */
+  /** Lifetime of the witness's auth key. @default 1 hour */
   readonly witnessKeyLife?: Duration;
 }
 
 /** A machine that is on the tailnet before the first deploy. */
 type ExistingDevice = Pick<AppNode, "name" | "tailnetName" | "tailnetAddress"> & {
-  /** Where the environment describes it. */
+  /** Name of the environment setting that describes the device, for error messages. */
   readonly setting: string;
   readonly tags: readonly string[];
 };
 
-/** Expects the tailscale provider in its stack. */
+/**
+ * Manages the tailnet policy, node tags, split DNS and the witness's auth key. The stack must have the Tailscale
+ * provider.
+ */
 export class Tailnet extends Construct {
-  /** The merged policy. Resources that carry one of its tags, or need one of its paths, depend on it. */
+  /** The merged policy. Resources that use one of its tags or need one of its grants depend on it. */
   readonly policy: ITerraformDependable;
-  /** The nodes, and an existing witness, have their tags, and their keys do not expire. */
+  /** Complete once the nodes, including an existing witness, are tagged and have key expiry disabled. */
   readonly nodes: ITerraformDependable[];
   private readonly key?: TailnetKey;
-  /** Everything but the policy, which only adds access. */
+  /** Resources that `changeDevicesAfter` delays: all except the policy, which only adds access. */
   private readonly deviceChanges: TerraformResource[] = [];
 
   constructor(
@@ -75,9 +81,9 @@ export class Tailnet extends Construct {
     this.policy = policy;
     this.nodes = existingDevices(environment).map((device) => this.tag(environment, device, rules, policy));
 
-    // headscale has split DNS in its own configuration (dns.nameservers.split), and no API for it.
+    // headscale has no API for split DNS, which is set in its own configuration (dns.nameservers.split).
     if (!environment.tailnet.controlServer)
-      // Tailscale asks these addresses on port 53 only. Each node redirects that port to its Consul agent.
+      // Tailscale queries these addresses only on port 53, where each node's Consul agent answers.
       this.deviceChanges.push(
         new DnsSplitNameservers(this, "consul-dns", {
           domain: environment.consul.domain,
@@ -90,30 +96,37 @@ export class Tailnet extends Construct {
     this.key = new TailnetKey(this, "witness-key", {
       description: witnessKeyDescription ?? lastingKeyDescription(environment),
       reusable: false,
-      // The witness is a voter: it stays known to the tailnet while it is off.
+      // The witness is a voter, so its device must stay registered while it is offline.
       ephemeral: false,
       preauthorized: true,
       tags: witnessTags(environment),
       expiry: witnessKeyLife.seconds,
-      // A used key counts as invalid: a new one would replace the witness that used it. The description gives a new machine a new key.
+      // A used key counts as invalid, and recreating it would replace the witness. A new machine gets a new key through
+      // a new description.
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
     this.deviceChanges.push(this.key);
   }
 
-  /** Single-use key with which the witness joins. A token: the value exists only at apply, and in the state. */
+  /**
+   * Single-use auth key with which the witness joins. It is a token, whose value exists only during apply and in the
+   * state.
+   */
   get witnessAuthKey(): string {
     return this.requireKey().key;
   }
 
-  /** Terraform address of the key, for resources that are replaced with it. */
+  /** Terraform address of the witness's auth key, for resources that must be replaced with it. */
   get witnessKey(): string {
     const key = this.requireKey();
     return `${key.terraformResourceType}.${key.friendlyUniqueId}`;
   }
 
-  /** When the key was made, RFC 3339: a witness that joined earlier is not the one that was just made. */
+  /**
+   * Creation time of the witness's auth key, in RFC 3339 format. A device that joined earlier belongs to a previous
+   * witness.
+   */
   get witnessAuthKeyCreatedAt(): string {
     return this.requireKey().createdAt;
   }
@@ -126,7 +139,10 @@ export class Tailnet extends Construct {
     );
   }
 
-  /** Holds back tags, split DNS and the witness's key: a tag or a nameserver can cut off what runs on a node today. */
+  /**
+   * Makes the tags, split DNS and the witness's auth key depend on `checks`, because a new tag or nameserver can
+   * disconnect services that already run on a node.
+   */
   changeDevicesAfter(checks: readonly ITerraformDependable[]): void {
     for (const resource of this.deviceChanges)
       resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
@@ -146,7 +162,7 @@ export class Tailnet extends Construct {
     }
     TerraformStack.of(this).addOverride("check.tailnet-rules-after-tagging.assert", lapsingRulesWarning(environment));
 
-    // Keeps the policy as it was before the first deploy, in case the operator wants it back.
+    // Stores the policy from before the first deploy in the state, so that the operator can restore it.
     const found = new TerraformData(this, "policy-as-found", {
       input: { hujson: live.hujson },
       lifecycle: { ignoreChanges: ["input"] },
@@ -154,9 +170,9 @@ export class Tailnet extends Construct {
 
     return new Acl(this, "policy", {
       acl: expression(local("policy")),
-      // Merged above, so nothing of the operator's is overwritten.
+      // The policy is already merged, so none of the operator's entries are lost.
       overwriteExistingContent: true,
-      // The reset would be to allow-all.
+      // A reset would restore Tailscale's allow-all policy.
       resetAclOnDestroy: false,
       dependsOn: [found],
       lifecycle: { precondition: policyPreconditions(environment) },
@@ -165,8 +181,8 @@ export class Tailnet extends Construct {
 
   private tag(environment: TailnetEnvironment, node: ExistingDevice, rules: TailnetPolicy, policy: Acl): DeviceKey {
     const name = deviceName(environment, node);
-    // Read at plan: if it waited for the policy, the device would be unknown, and its tags would be taken off and put on again.
-    // The provider itself filters by prefix: headscale knows no filter by name.
+    // Read the device at plan time. If the read depended on the policy, the device would be unknown, and its tags would
+    // be removed and reapplied. The provider applies the prefix filter itself; headscale cannot filter by name.
     const devices = new DataTailscaleDevices(this, `device-${node.name}`, {
       namePrefix: name,
       lifecycle: {
@@ -189,13 +205,14 @@ export class Tailnet extends Construct {
     const client = environment.tailnet.oauthClientTag;
     const tags = new DeviceTags(this, `tags-${node.name}`, {
       deviceId,
-      // Tags that others put on the device stay, and so do the rights that others grant to those tags.
+      // Keep the device's other tags, and with them the access that the operator grants to those tags.
       tags: Token.asList(expression(wanted)),
       dependsOn: [policy],
       ...(client && { lifecycle: { precondition: [clientOwnsTags(client, node.name, tagsOf(device), wanted)] } }),
     });
     this.deviceChanges.push(tags);
-    // Only a device that joined by a tagged key has no key expiry. An older node would drop out of the cluster when its key expires.
+    // Key expiry is off by default only for a device that joined with a tagged key. An existing node would drop out of
+    // the cluster when its key expired.
     return new DeviceKey(this, `key-${node.name}`, { deviceId, keyExpiryDisabled: true, dependsOn: [tags] });
   }
 }
@@ -210,7 +227,10 @@ function existingDevices(environment: TailnetEnvironment): ExistingDevice[] {
   ];
 }
 
-/** The API sets all tags of a device at once, and an OAuth client may set only its own tag and those that it owns. */
+/**
+ * Returns a precondition that the OAuth client may set all of a device's tags. The API sets all tags at once, and a
+ * client may set only its own tag and the tags that it owns.
+ */
 function clientOwnsTags(
   client: string,
   name: string,
@@ -228,7 +248,7 @@ function clientOwnsTags(
   };
 }
 
-/** The devices of a data source that have this very name, as an expression. */
+/** Returns HCL for the devices in a data source that have exactly this name. */
 function found(source: string, name: string): string {
   return `[for device in ${source}.devices : device if device.name == "${name}"]`;
 }

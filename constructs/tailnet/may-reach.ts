@@ -1,10 +1,12 @@
 /** Evaluates the platform's own grants and tests. */
 import type { TailnetPolicy } from "./policy";
 
+/** Matches an entry of a grant's `ip`, such as "tcp:4647" or "udp:8301-8302". */
 export const CONNECTION = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;
+/** Matches the `host:port` target of a policy test. */
 export const TARGET = /^(?<host>[^\s/*]+):(?<port>\d{1,5})$/;
 
-/** Whether any grant lets `src` open a connection to a port of `dst`, one of a device's tags. */
+/** Returns whether any grant lets `src` connect to a port of `dst`, which is one of a device's tags. */
 export function mayReach(
   policy: Pick<TailnetPolicy, "grants">,
   src: string,
@@ -18,6 +20,7 @@ export function mayReach(
   );
 }
 
+/** Returns whether an entry of a grant's `ip` covers the protocol and port. */
 export function admits(entry: string, proto: string, port: number): boolean {
   const match = CONNECTION.exec(entry);
   return match !== null && match[1] === proto && Number(match[2]) <= port && port <= Number(match[3] ?? match[2]);
@@ -31,7 +34,10 @@ export function portOf(target: string): number {
   return Number(TARGET.exec(target)?.groups?.port);
 }
 
-/** Every name by which a grant reaches a device that carries `tag`. */
+/**
+ * Returns every selector (`way`: a tag or address) through which a grant reaches a device that has `tag`, with the
+ * device's name.
+ */
 export function namesOfDevices(
   { devices }: Pick<TailnetPolicy, "devices">,
   tag: string,

@@ -7,18 +7,18 @@ import { holds, nodesOfSets, type Reach } from "./reach";
 export interface LivePolicy {
   /** HCL expression of the live policy as JSON text. */
   readonly json: string;
-  /** HCL expression of the live policy as its author wrote it. */
+  /** HCL expression of the live policy's original HuJSON text, including comments. */
   readonly hujson: string;
 }
 
 export interface MergeInput extends LivePolicy {
   readonly policy: RenderedPolicy;
   readonly ownedTags: readonly string[];
-  /** Those of them whose devices may be exit nodes. @default none */
+  /** The owned tags whose devices are approved as exit nodes. @default none */
   readonly exitNodes?: readonly string[];
-  /** Tags of others that the platform's own tests ask about. */
+  /** Tags that the platform does not own, but that its tests target. */
   readonly peerTags: readonly string[];
-  /** Tailnet addresses of the nodes: a rule for a range around them opens them too. */
+  /** Tailnet addresses of the nodes, used to detect rules for a range that contains them. */
   readonly nodeAddresses: readonly string[];
 }
 
@@ -26,12 +26,13 @@ const { nodes: _nodes, carriers: _carriers, operatorRules: _rules, lapsingRules:
 /** Names of the locals that `mergeLocals` returns. */
 export const MERGE = names;
 
-/** Locals by name; each refers to the others as `local.<name>`. */
+/** Values of the policy merge's Terraform locals. They refer to each other as `local.<name>`. */
 export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
 
-/** Begins every tailnet's IPv6 range, and stands for the nodes' own IPv6 addresses. */
+/** Prefix of every tailnet's IPv6 range, used in place of the nodes' own IPv6 addresses. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
+/** Converts a `MergeInput` to the platform's side of the merge, in which every port counts as the platform's. */
 export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
   return {
     ...policy,
@@ -47,7 +48,10 @@ export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: Merge
   };
 }
 
-/** `wideRules` are the rules of others that open any port of a node, as JSON texts. */
+/**
+ * Returns the locals `ipSets` and `wideRules`. Here `wideRules` lists the operator's rules that open any port of a
+ * node, as JSON strings.
+ */
 export function anyPortLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
   const reach: Reach = { sections: local("sections"), addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]) };
   return {

@@ -1,21 +1,22 @@
 /**
- * Merges the platform's policy into the one that the tailnet has, as Terraform
- * expressions: the live policy is known at plan only.
+ * Merges the platform's rules into the live tailnet policy. The merge is written as Terraform expressions, because the
+ * live policy is known only at plan time.
  *
- * Every entry that is not the platform's stays. The exact list of its tags tells, never
- * a prefix: `gvfx` and `gvfx-staging` share a tailnet. Ours are
- * - tag owners of our tags, and the groups whose members the environment lists;
- * - approval of our tags as exit nodes;
- * - grants and tests that carry our marker, and those equal to one of ours;
- * - grants whose every destination is one of our tags, unless they name none of our ports;
- * - tests that ask about our tags alone, and those that speak as one of our tags or groups
- *   about ours or our peers' (Consul, Vault).
- * The tags of `tailnet.tags` are not ours in this sense: the operator's owners and rules for them stay.
- * An unmarked grant from our tags to other tags stays when we no longer render it: it looks like
- * one of the operator's own, and only the operator can remove it.
- * Our entries keep their place when nothing in them changes, so a second environment's
- * deploy reorders nothing in the first one's next plan. A policy that needs no change is
- * passed through as its author wrote it, comments included.
+ * Entries that the platform does not own are preserved. Ownership follows the exact list of its tags, never a prefix,
+ * because `gvfx` and `gvfx-staging` can share a tailnet. The platform owns:
+ * - the `tagOwners` of its tags, and the groups whose members the environment lists;
+ * - the approval of its tags as exit nodes;
+ * - grants and tests that contain its marker tag, or equal one of its entries;
+ * - grants whose destinations are all its tags, unless they name none of its ports;
+ * - tests that target only its tags, and tests from one of its tags or groups to its own or its peers' tags (Consul,
+ * Vault).
+ *
+ * The tags in `tailnet.tags` are shared, so the operator's owners and rules for them are preserved. An unmarked grant
+ * from the platform's tags to other tags remains after the platform stops rendering it: it is indistinguishable from
+ * the operator's grants, so the operator must remove it.
+ *
+ * Unchanged entries keep their position, so deploying a second environment causes no diff in the first one's next plan.
+ * A policy that needs no change is passed through verbatim, including comments.
  */
 import {
   bind,
@@ -36,31 +37,39 @@ import { platformPorts, type PortRange } from "./ports";
 
 export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
 
-/** The platform's entries, and what tells them from the operator's. */
+/** The platform's policy entries, and the data that distinguishes them from the operator's. */
 export interface MergeSubject extends RenderedPolicy {
   readonly tags: readonly string[];
   readonly sharedTags: readonly string[];
   readonly marker: string;
-  /** The users' group where the environment lists no members. Grants name it, so it is defined as empty if the policy lacks it. */
+  /**
+   * The users' group, if the environment lists no members for it. Grants refer to it, so it is defined as empty if the
+   * policy lacks it.
+   */
   readonly unlistedGroups: readonly string[];
-  /** Tag of the OAuth client, if any: it must own a shared tag to apply it. */
+  /** The OAuth client's tag, if any. The client must own a shared tag to apply it. */
   readonly clientTags: readonly string[];
   /** Tags whose devices may be exit nodes. */
   readonly exitNodes: readonly string[];
-  /** Tags of others that the platform's own tests ask about. */
+  /** Tags that the platform does not own, but that its tests target (Consul, Vault). */
   readonly peers: readonly string[];
   readonly ports: readonly PortRange[];
-  /** Sources and destinations, in one list, of the grant whose only port is a setting: it stays ours when that port changes. */
+  /**
+   * Source and destination of the grant from the legacy host to Postgres. Its only port is configurable, so these
+   * identify it as the platform's after a port change.
+   */
   readonly postgresPath: readonly string[];
 }
 
+/** Returns the platform's side of the tailnet policy merge for an environment. */
 export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
   const { consulTag, vaultTag, oauthClientTag, controlServer, userGroup } = environment.tailnet;
   const policy = tailnetPolicy(environment);
   const { legacy, db } = tailnetTags(environment);
   return {
     ...renderedPolicy(policy),
-    // Tailscale tests a tag by itself. headscale tests the devices that carry it, and before the first deploy there are none.
+    // Tailscale tests a tag even if no device has it. headscale tests the tagged devices, and there are none before the
+    // first deploy.
     ...(controlServer ? { tests: [] } : {}),
     tags: policy.ownedTags,
     sharedTags: policy.sharedTags,
@@ -77,7 +86,10 @@ export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
 /** Sections that are merged entry by entry. */
 const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
 
-/** Live entries as JSON texts, each with whether it is ours. Texts, because Terraform compares and joins lists of one type only. */
+/**
+ * Returns HCL that lists a section's live entries as JSON strings, each flagged with whether the platform owns it. They
+ * are strings because Terraform compares and concatenates only lists of one type.
+ */
 const classified = (section: string, isOurs: string): string =>
   bind(
     "own",
@@ -88,7 +100,10 @@ const classified = (section: string, isOurs: string): string =>
     }]`,
   );
 
-/** What the section becomes: as it is when ours is complete in it, otherwise others' entries and then ours. */
+/**
+ * Returns HCL for a merged section: unchanged if the platform's entries are up to date, otherwise the operator's
+ * entries followed by the platform's.
+ */
 const mergedSection = (live: string, entries: string): string => {
   const own = `[for own in ${entries} : jsonencode(own)]`;
   return `sort([for entry in ${live} : entry.text if entry.ours]) == sort(${own})
@@ -99,7 +114,10 @@ const mergedSection = (live: string, entries: string): string => {
 const allHostsIn = (tags: string): string =>
   `(length(hosts) > 0 && alltrue([for host in hosts : contains(${tags}, host)]))`;
 
-/** `&&` evaluates both sides, so the filter keeps the ports of other grants from being compared. */
+/**
+ * HCL condition: the platform owns the grant `entry`. `&&` does not short-circuit, so a `for` filter avoids comparing
+ * the ports of other grants.
+ */
 const IS_OUR_GRANT = bind(
   "hosts",
   "try([for host in entry.dst : host], [])",
@@ -118,15 +136,20 @@ const IS_OUR_TEST = bind(
   )`,
 );
 
-/** A test on behalf of an empty group has nobody to ask for. */
+/** HCL for the platform's tests, except those whose source is an empty group, which has no member to test. */
 const OUR_TESTS = `[for test in ${ours("tests")} : test
   if !contains(${ours("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
 
 const APPROVED = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
-/** Whether the policy approves exit nodes, before or after: else it gets no section for them. */
+/**
+ * HCL condition: the live or the merged policy approves an exit node. Otherwise no `autoApprovers` section is added.
+ */
 const APPROVES = `length(concat(${APPROVED}, ${ours("exitNodes")})) > 0`;
 
-/** The live policy and its merge with the platform's entries. `operatorRuleLocals` judges the rest of it. */
+/**
+ * Returns the locals that read the live policy and merge the platform's entries into it. `operatorRuleLocals` checks
+ * the operator's rules.
+ */
 export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy): Locals {
   return {
     ours: subject,
@@ -164,7 +187,10 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
   };
 }
 
-/** The merge for a caller that has a policy and no environment. Every port of its tags counts as the platform's. */
+/**
+ * Returns the merge's locals for a caller that has a policy but no environment. Every port of its tags counts as the
+ * platform's.
+ */
 export function mergeLocals(input: MergeInput): MergeLocals {
   return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;
 }

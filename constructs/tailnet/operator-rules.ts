@@ -1,6 +1,6 @@
 /**
- * Judges the operator's own rules at plan, as Terraform expressions. Rules only add access, so one that opens a
- * platform port to a source that the platform does not admit there is refused. Every other rule stays.
+ * Terraform expressions that check the operator's own tailnet rules at plan time. Rules can only add access, so the
+ * plan fails if one opens a platform port to a source that the platform does not allow. All other rules are preserved.
  */
 import {
   bind,
@@ -18,7 +18,7 @@ import { tailnetPolicy, tailnetTags, type TailnetEnvironment } from "./policy";
 import { guardedNodes, interimGrants } from "./ports";
 import { holds, nodesOfSets, type Reach } from "./reach";
 
-/** Begins every tailnet's IPv6 range, and stands for the IPv6 address of a node that has not joined yet. */
+/** Prefix of every tailnet's IPv6 range, used in place of the IPv6 address of a node that has not joined yet. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
 const reach: Reach = { sections: local("sections"), addresses: `distinct(flatten(${local("nodes")}[*].addresses))` };
@@ -26,7 +26,7 @@ const reach: Reach = { sections: local("sections"), addresses: `distinct(flatten
 const strings = (...fields: readonly string[]): string =>
   `flatten([for key in ${JSON.stringify(fields)} : try([for item in entry[key] : trimspace(item)], [])])`;
 
-/** ACLs and grants as `{text, sources, targets: [{host, ports}]}`. */
+/** HCL that normalizes the operator's ACLs and grants to `{text, sources, targets: [{host, ports}]}`. */
 const OPERATOR_RULES = `concat(
   [for written in ${listSection("acls")} : ${bind(
     "entry",
@@ -51,7 +51,10 @@ const OPERATOR_RULES = `concat(
   )} if !grant.ours]
 )`;
 
-/** A group as its members, a tag of the operator's as its devices, a host as its address, anything else as itself. */
+/**
+ * Returns HCL that expands a selector: a group to its members, an operator's tag to its devices' addresses, and a host
+ * alias to its address. Any other selector expands to itself.
+ */
 const expanded = (name: string): string => `try(
   [for member in ${local("merged")}.groups[${name}] : lower(member)],
   ${local("carriers")}[${name}],
@@ -61,7 +64,10 @@ const expanded = (name: string): string => `try(
 const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), target.host)
   || anytrue([for address in node.addresses : ${holds("target.host", "address", local("ipSets"), reach)}])`;
 
-/** A group without members counts as itself: it may get some, or be synced from an identity provider. */
+/**
+ * HCL condition: all sources of `rule` are allowed on `port`. An empty group must be allowed by name, because it may
+ * gain members or be synced from an identity provider.
+ */
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
   || ${bind("names", expanded("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
 
@@ -76,7 +82,10 @@ const WIDE_RULES = `[for found in [for rule in ${local("operatorRules")} : { tex
   format("%s opens %s on %s", found.text, join(" ", distinct(found.opened[*].port)), join(", ", distinct(found.opened[*].node)))
   if length(found.opened) > 0]`;
 
-/** Logins of the users whose devices the nodes still are. headscale writes a login without a domain as "name@". */
+/**
+ * HCL for the logins of the users who own the nodes that are still untagged. headscale writes a login without a domain
+ * as "name@".
+ */
 const OWNERS = `flatten(${local("nodes")}[*].owners)`;
 
 const LAPSING_RULES = `[for rule in concat(
@@ -87,7 +96,11 @@ const LAPSING_RULES = `[for rule in concat(
   || anytrue([for name in ${expanded("selector")} : contains(${OWNERS}, trimsuffix(name, "@"))])
 ])]`;
 
-/** @param devices HCL expression of all devices of the tailnet */
+/**
+ * Returns the locals that find the operator's rules which open a platform port, or which stop matching a node once it
+ * is tagged.
+ * @param devices HCL expression of all devices of the tailnet
+ */
 export function operatorRuleLocals(environment: TailnetEnvironment, devices: string): Locals {
   const { witness } = environment;
   const nodes = guardedNodes(environment, tailnetPolicy(environment)).map(({ name, address, tags, ports }) => {
@@ -109,7 +122,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   });
   return {
     nodes,
-    // Tailscale tests the tags that the platform names by themselves, whichever devices carry them.
+    // The tags that the platform names are not expanded to devices: Tailscale tests them directly, whichever devices
+    // have them.
     carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${tagsOf("device")}, tag)]
@@ -121,14 +135,16 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   };
 }
 
-/** A device without tags may have null for them. */
+/** Returns HCL for a device's list of tags. The provider may report null for an untagged device. */
 export function tagsOf(device: string): string {
   return `try([for tag in ${device}.tags : tag], [])`;
 }
 
 const lines = (rules: string): string => expression(`join("\\n", formatlist("  %s", ${rules}))`);
 
-/** What to write in place of a rule that lets everything reach everything, without cutting off what runs today. */
+/**
+ * Returns error message lines that suggest grants to replace an allow-all rule without disconnecting running services.
+ */
 function replacementRules(environment: TailnetEnvironment): string[] {
   const grants = [
     { src: ["autogroup:member"], dst: ["autogroup:self"], ip: ["*"] },
@@ -167,7 +183,10 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
   ];
 }
 
-/** A `check` block's assertion: a warning, since the platform's own paths do not depend on these rules. */
+/**
+ * Returns a `check` assertion that warns of the operator's rules which stop matching a node once it is tagged. It is
+ * only a warning, because the platform does not depend on those rules.
+ */
 export function lapsingRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
   const { tailnet, nodes } = environment;
   return {

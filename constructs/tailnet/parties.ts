@@ -1,17 +1,27 @@
-/** Who is on the tailnet, as the policy knows them. */
+/** The tailnet's machines, with the identities by which the policy matches them. */
 import { appNodeTags, legacyHasOwnHost, legacyIsTagged, witnessTags, type TailnetEnvironment } from "./policy";
 import { adoptedClients, legacyHost, unique } from "./selectors";
 
+/** A device on the tailnet, as a source or destination of policy rules. */
 export interface Party {
   readonly name: string;
   readonly address: string;
-  /** Tags, groups and users that it is; it has the rights of all of them, and those granted to its address. */
+  /**
+   * The tags, groups and users that match the device. It has the access of all of them, and the access granted to its
+   * address.
+   */
   readonly known: readonly string[];
-  /** It keeps an identity that the environment does not know, so the operator's own rules apply to it as well. */
+  /**
+   * Whether the device keeps an identity that the environment does not describe, so that the operator's own rules also
+   * apply to it.
+   */
   readonly keepsIdentity?: boolean;
 }
 
-/** The machines that the environment names, each once. The witness is one where its address is known beforehand. */
+/**
+ * Returns each machine that the environment names, once. The witness is included only if its address is known before
+ * the deploy.
+ */
 export function tailnetMachines(environment: TailnetEnvironment): Party[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
   const server = (name: string, address: string, tag: string | undefined): Party =>

@@ -1,17 +1,16 @@
 /**
- * Finds what is wrong with a policy before it is posted. Tailscale evaluates tests tag
- * by tag. Here they are also evaluated device by device: a source that reaches one tag
- * of a device reaches the device.
+ * Validates the platform's tailnet policy before it is deployed. Tailscale evaluates tests per tag. This module also
+ * evaluates them per device, because a source that reaches one of a device's tags reaches the device.
  */
 import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } from "./may-reach";
 import { needsMarker, type AccessGrant, type AccessTest, type TailnetPolicy } from "./policy";
 
 export { mayReach };
 
-/** Sources and destinations that would admit unforeseen devices. */
+/** Selectors that match an unbounded set of devices. */
 const UNBOUNDED = new Set(["*", "autogroup:internet", "autogroup:shared", "autogroup:danger-all", "autogroup:tagged"]);
 
-/** Everything that is wrong with a policy; empty when it may be deployed. */
+/** Returns all errors in a policy. An empty list means that it can be deployed. */
 export function policyErrors(policy: TailnetPolicy): string[] {
   const malformed = [
     ...policy.grants.flatMap((grant) => grantErrors(grant, policy)),
@@ -111,7 +110,10 @@ function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
   ];
 }
 
-/** Grants that no test asks about; autogroups and exit nodes are beyond what Tailscale's tests can ask. */
+/**
+ * Returns an error for each granted connection that no test covers. Autogroups and exit nodes are skipped, because
+ * Tailscale cannot test them.
+ */
 function untestedGrants({ grants, tests }: TailnetPolicy): string[] {
   return grants
     .filter((grant) => grant.via === undefined)
@@ -134,7 +136,10 @@ function untestedGrants({ grants, tests }: TailnetPolicy): string[] {
     );
 }
 
-/** A member of two groups has the rights of both, so a test of what one group may not reach would fail. */
+/**
+ * Returns an error for each user who is in two groups. Such a user has the access of both, so one group's deny tests
+ * would fail.
+ */
 function sharedMembers({ groups }: TailnetPolicy): string[] {
   const entries = Object.entries(groups);
   return entries.flatMap(([group, members], i) =>

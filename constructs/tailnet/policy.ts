@@ -1,6 +1,6 @@
 /**
- * Who may reach what on the tailnet: the platform's part of the policy file.
- * Pure and typed, so the stack renders it and the CLI prints it from one source.
+ * The platform's part of the tailnet policy file. It is built by pure functions, so that the stack and the CLI share
+ * one source.
  */
 import type { AppNode, Environment } from "../../environments/schema";
 import { hostOf, mayReach, namesOfDevices, portOf } from "./may-reach";
@@ -11,95 +11,108 @@ import { isAddress, unique } from "./selectors";
 /** An environment whose network is a tailnet. */
 export type TailnetEnvironment = Environment & { readonly tailnet: Extract<Environment["tailnet"], { enabled: true }> };
 
-/** Whether the environment's network is a tailnet, for which alone there is a policy. */
+/** Returns whether the environment's network is a tailnet. Only such an environment has an access policy. */
 export function hasTailnet(environment: Environment): environment is TailnetEnvironment {
   return environment.tailnet.enabled;
 }
 
-/** One allowed path. Everything that no grant names is denied. */
+/** A tailnet grant. Any connection that no grant allows is denied. */
 export interface AccessGrant {
   /** Tags, groups or addresses that open connections. */
   readonly src: readonly string[];
-  /** Tags or addresses that are reached; `autogroup:internet` together with `via` only. */
+  /** Destination tags or addresses. `autogroup:internet` is allowed only together with `via`. */
   readonly dst: readonly string[];
   /** Protocol and port or range, for example "tcp:4647". */
   readonly ip: readonly string[];
-  /** Exit nodes by which the traffic must leave. */
+  /** Exit nodes through which the traffic must be routed. */
   readonly via?: readonly string[];
-  /** Why the path exists, for people; no part of the policy file. */
+  /** Human-readable reason for the grant. It is not written to the policy file. */
   readonly purpose: string;
 }
 
-/** An assertion that Tailscale evaluates each time the policy changes; one that fails refuses the change. */
+/** An assertion that Tailscale evaluates on every policy change. If it fails, Tailscale rejects the change. */
 export interface AccessTest {
-  /** One tag, group, user or address on whose behalf the test asks. */
+  /** Source of the tested connections: one tag, group, user or address. */
   readonly src: string;
   readonly proto: "tcp" | "udp";
-  /** `host:port` that must be reachable. */
+  /** `host:port` targets that must be reachable. */
   readonly accept?: readonly string[];
-  /** `host:port` that must not be. */
+  /** `host:port` targets that must not be reachable. */
   readonly deny?: readonly string[];
 }
 
-/** Tags of an environment: what a device is decides what it may reach. */
+/** An environment's tailnet tags, by role. A device's tags determine its access. */
 export interface TailnetTags {
-  /** Nomad servers, the witness among them. */
+  /** Tag of the Nomad servers, including the witness. */
   readonly server: string;
-  /** Nomad clients; the same as `app` unless `tailnet.tags` names it. */
+  /** Tag of the Nomad clients. It equals `app` unless `tailnet.tags` sets it. */
   readonly client: string;
-  /** Nodes that run the app's allocations. */
+  /** Tag of the nodes that run the app's allocations. */
   readonly app: string;
-  /** The node that holds the data. */
+  /** Tag of the data node. */
   readonly db: string;
-  /** The third voter, which runs nothing; on top of `server`. */
+  /** Tag of the witness, the third voter, which runs no jobs. It also has the `server` tag. */
   readonly witness: string;
   /**
-   * The machine of the hand-started processes, where it is none of the nodes. The operator
-   * applies it: a tag takes a device out of its user's hands, which is no side effect to have
-   * on the machine that trades.
+   * Tag of the legacy host, if that is not one of the nodes. The operator applies it: tagging removes a device's user
+   * identity, which must not happen as a side effect on the machine that trades.
    */
   readonly legacy: string;
-  /** Carried by no device. Tests ask on its behalf what any other device of the tailnet may reach: nothing. */
+  /** A tag that no device has. Tests use it as their source to check that unrelated devices can reach nothing. */
   readonly stranger: string;
 }
 
-/** The platform's part of the policy file, with what tells it apart from the operator's part. */
+/** The platform's part of the policy file, and the data that distinguishes it from the operator's part. */
 export interface TailnetPolicy {
   readonly tagOwners: Readonly<Record<string, readonly string[]>>;
-  /** Groups whose members the environment lists. A group without members is taken as the tailnet has it. */
+  /**
+   * Groups whose members the environment lists. A group without listed members keeps its definition in the live policy.
+   */
   readonly groups: Readonly<Record<string, readonly string[]>>;
   readonly grants: readonly AccessGrant[];
   readonly tests: readonly AccessTest[];
-  /** Tags whose devices are exit nodes as soon as they offer it. */
+  /** Tags whose devices are approved automatically when they advertise themselves as exit nodes. */
   readonly exitNodes: readonly string[];
-  /** Every tag of this environment, in use or not. Ownership is by this exact list: another environment's prefix may begin with this one's. */
+  /**
+   * All tags of this environment, whether used or not. Ownership follows this exact list, because another environment's
+   * prefix may start with this one's.
+   */
   readonly ownedTags: readonly string[];
-  /** The tags of `tailnet.tags`, which the operator may define and use too. Their owners and rules stay. */
+  /**
+   * The tags in `tailnet.tags`, which the operator may also define and use. Their owners and the operator's rules for
+   * them are preserved.
+   */
   readonly sharedTags: readonly string[];
-  /** A tag of no device. As a destination it marks an entry as the platform's where its other names cannot tell. */
+  /**
+   * A tag that no device has. It is added as a destination to mark an entry as the platform's when the entry's other
+   * selectors do not show that.
+   */
   readonly marker: string;
-  /** The devices and the tags that each carries; rights and exposure of a device are the union over its tags. */
+  /** The devices and their tags. A device's inbound and outbound access is the union over its tags. */
   readonly devices: readonly { readonly name: string; readonly tags: readonly string[]; readonly address?: string }[];
 }
 
-/** What is written into the policy file. */
+/** The platform's entries in the form that is written to the policy file. */
 export interface RenderedPolicy extends Pick<TailnetPolicy, "tagOwners" | "groups" | "tests"> {
   readonly grants: readonly Omit<AccessGrant, "purpose">[];
 }
 
-/** @throws Error when its network is no tailnet */
+/**
+ * Returns the environment, narrowed to one that has a tailnet.
+ * @throws Error if its network is not a tailnet
+ */
 export function onTailnet(environment: Environment): TailnetEnvironment {
   if (hasTailnet(environment)) return environment;
   const { reason } = environment.tailnet as Extract<Environment["tailnet"], { enabled: false }>;
   throw new Error(`"${environment.name}" has no tailnet, and therefore no access policy: ${reason}`);
 }
 
-/** A node's name as the control server's API has it: headscale's leaves the domain out. */
+/** Returns a node's device name as the control server's API reports it. headscale omits the domain. */
 export function deviceName({ tailnet }: TailnetEnvironment, { tailnetName }: Pick<AppNode, "tailnetName">): string {
   return tailnet.controlServer ? tailnetName.split(".")[0] : tailnetName;
 }
 
-/** Tags by role: those of `tailnet.tags`, and `tag:<prefix>-<role>` for the rest. */
+/** Returns the tags by role: those set in `tailnet.tags`, and `tag:<prefix>-<role>` for the rest. */
 export function tailnetTags(environment: TailnetEnvironment): TailnetTags {
   return { ...derivedTags(environment), ...environment.tailnet.tags };
 }
@@ -117,29 +130,31 @@ function derivedTags({ tailnet: { tagPrefix } }: TailnetEnvironment): TailnetTag
   };
 }
 
-/** Tags that an app node carries: each is a server too, and one of them holds the data. */
+/** Returns an app node's tags. Every app node is also a Nomad server, and the data node also has the `db` tag. */
 export function appNodeTags(environment: TailnetEnvironment, node: Pick<AppNode, "name">): string[] {
   const tags = tailnetTags(environment);
   return unique([tags.server, tags.client, tags.app, ...(node.name === environment.dataPlane.node ? [tags.db] : [])]);
 }
 
-/** Tags that the witness carries. */
 export function witnessTags(environment: TailnetEnvironment): string[] {
   const tags = tailnetTags(environment);
   return [tags.server, tags.witness];
 }
 
-/** Whether the hand-started processes have a machine of their own. */
+/** Returns whether the legacy processes run on a machine other than the nodes. */
 export function legacyHasOwnHost({ legacy }: Pick<Environment, "legacy">): boolean {
   return legacy.host.node === undefined;
 }
 
-/** Whether the legacy host is known by its tag, and not by its address or as one of the nodes. */
+/**
+ * Returns whether the policy identifies the legacy host by its own tag, rather than by its address or as one of the
+ * nodes.
+ */
 export function legacyIsTagged(environment: TailnetEnvironment): boolean {
   return legacyHasOwnHost(environment) && environment.tailnet.legacyIdentity !== "user";
 }
 
-/** The platform's part of the tailnet's policy. */
+/** Returns the platform's part of the tailnet policy. */
 export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
   const { tailnet, nodes, witness } = environment;
   const tags = tailnetTags(environment);
@@ -167,10 +182,13 @@ export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
   };
 }
 
-/** No grant of the platform names it. */
+/** Port of the marker target in deny tests. None of the platform's grants uses it. */
 const MARKER_PORT = 9;
 
-/** The policy as it is posted: without what only people read, and with the marker where it is needed. */
+/**
+ * Returns the policy entries as they are sent to Tailscale: without each grant's `purpose`, and with the marker tag
+ * where it is needed.
+ */
 export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
   const { tagOwners, groups, marker } = policy;
   const grants = policy.grants.map(({ purpose: _purpose, ...grant }) =>
@@ -187,14 +205,18 @@ export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
   return { tagOwners: { ...tagOwners, ...(marked ? { [marker]: [] } : {}) }, groups, tests, grants };
 }
 
-/** Whether an entry with these names could be the operator's own. */
+/**
+ * Returns whether an entry with these selectors could be mistaken for one of the operator's, and so needs the marker
+ * tag.
+ */
 export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, names: readonly string[]): boolean {
   return names.some((name) => isAddress(name) || sharedTags.includes(name));
 }
 
 /**
- * A machine that is granted by address may be a person's device, such as the operator's laptop as the legacy host.
- * A test that denies that person the same port could then refuse the whole policy, so it is checked at synth only.
+ * Removes the deny targets of a user's or group's test that depend on who owns a device. A machine that is granted
+ * access by address may be that user's device, such as the operator's laptop as the legacy host. The denial would then
+ * make Tailscale reject the entire policy, so it is checked only at synth.
  */
 function whoeverOwnsTheDevices(policy: TailnetPolicy, test: AccessTest): AccessTest[] {
   if (test.src.startsWith("tag:") || isAddress(test.src) || !test.deny) return [test];

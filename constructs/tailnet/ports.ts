@@ -1,4 +1,7 @@
-/** Ports that the platform uses on each node, and who may reach them. The operator's rules are judged against these. */
+/**
+ * The ports that the platform uses on each node, and the sources that may reach them. The operator's rules are checked
+ * against these.
+ */
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { legacyPorts } from "./access-grants";
 import { tailnetMachines } from "./parties";
@@ -11,20 +14,24 @@ export interface PortRange {
   readonly high: number;
 }
 
+/** A node with the platform ports that the operator's rules must not open to other sources. */
 export interface GuardedNode {
   readonly name: string;
-  /** Empty for a witness that Vultr has yet to create. */
+  /** The node's tailnet address. Empty for a witness that Vultr has yet to create. */
   readonly address: string;
-  /** The platform's tags that reach it. */
+  /** The platform's tags that can match the node. */
   readonly tags: readonly string[];
-  /** Disjoint ranges, each with every name under which the platform admits a source: tags, groups, logins, addresses. */
+  /** Disjoint port ranges, each with all sources that the platform allows: tags, groups, logins and addresses. */
   readonly ports: readonly (PortRange & { readonly allowed: readonly string[] })[];
 }
 
 const PROTOCOLS = ["tcp", "udp"];
 const PROTOCOL_NUMBERS: Readonly<Record<string, string>> = { "6": "tcp", "17": "udp" };
 
-/** TCP and UDP ranges of an entry of a grant's `ip`, such as "tcp:80-90", "443" or "*". What cannot be read counts as every port. */
+/**
+ * Parses an entry of a grant's `ip`, such as "tcp:80-90", "443" or "*", into TCP and UDP ranges. Unparsable ports count
+ * as all ports.
+ */
 export function portRanges(entry: string): PortRange[] {
   const [, proto, ports] = /^(?:([^:]*):)?(.*)$/.exec(entry.trim().toLowerCase())!;
   const protocols = PROTOCOLS.filter((it) => [undefined, "*", it].includes(PROTOCOL_NUMBERS[proto] ?? proto));
@@ -38,12 +45,16 @@ export function overlaps(a: PortRange, b: PortRange): boolean {
   return a.proto === b.proto && a.low <= b.high && b.low <= a.high;
 }
 
-/** Every port of a grant to the platform's tags, with the legacy processes' ports even after they are retired. */
+/**
+ * Returns the ports of all grants to the platform's tags. The legacy processes' ports are included even after they are
+ * retired.
+ */
 export function platformPorts(environment: TailnetEnvironment, { grants }: TailnetPolicy): PortRange[] {
   const entries = grants.filter(({ via }) => !via).flatMap(({ ip }) => ip);
   return unique([...entries, ...legacyPorts(environment).operators.map((port) => `tcp:${port}`)]).flatMap(portRanges);
 }
 
+/** Returns each node with its platform ports and the sources that may reach them. */
 export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPolicy): GuardedNode[] {
   const { nodes, witness } = environment;
   const { server, client, app, db } = tailnetTags(environment);
@@ -54,7 +65,7 @@ export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPol
     ...machines.filter(({ known }) => known.includes(src)).map(({ address }) => address),
   ];
   return [
-    // The data plane can move to either app node.
+    // Both app nodes are checked with the `db` tag, because the data plane can move to either.
     ...nodes.map(({ name, tailnetAddress }) => ({
       name,
       address: tailnetAddress,
@@ -65,7 +76,7 @@ export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPol
     const opened = policy.grants
       .filter(({ dst }) => dst.some((it) => it === node.address || node.tags.includes(it)))
       .flatMap(({ src, ip }) => ip.flatMap(portRanges).map((range) => ({ ...range, allowed: src.flatMap(namesOf) })));
-    // A Consul client agent listens here too, for the tasks of its own node.
+    // A Consul client agent also listens on the HTTP port, but only for the tasks on its own node.
     const agent = { proto: "tcp", low: CLUSTER_PORTS.consulHttp, high: CLUSTER_PORTS.consulHttp, allowed: [] };
     return { ...node, ports: disjoint([...opened, agent]) };
   });
@@ -84,8 +95,8 @@ function disjoint(ranges: GuardedNode["ports"]): GuardedNode["ports"] {
 }
 
 /**
- * Grants that keep SSH, Nomad and Consul reachable when the operator narrows a rule before the first deploy.
- * They name logins and addresses only, since the platform's tags and groups do not exist yet.
+ * Returns grants that keep SSH, Nomad and Consul reachable when the operator narrows a rule before the first deploy.
+ * They use only logins and addresses, since the platform's tags and groups do not exist yet.
  */
 export function interimGrants(
   environment: TailnetEnvironment,

@@ -1,21 +1,22 @@
 /**
- * Whether what a rule of others names as its destination holds a node, as Terraform expressions:
- * an address, a CIDR, a range "a-b", a host name, or an IP set, which may name all of them and other sets.
+ * Terraform expressions that test whether the destination of an operator's rule contains a node. A destination is an
+ * address, a CIDR, a range "a-b", a host alias, or an IP set, which may contain any of these and other sets.
  */
+/** Inputs for matching a rule's destination against the nodes. */
 export interface Reach {
-  /** HCL expression of the live policy's sections, by names in lower case. */
+  /** HCL expression of the live policy's sections, keyed by lower-case name. */
   readonly sections: string;
   /** HCL expression of the nodes' addresses. */
   readonly addresses: string;
 }
 
-/** HCL has no recursion, so sets within sets are followed so deep; Tailscale itself refuses circles. */
+/** Nesting depth to which IP sets are resolved, since HCL has no recursion. Tailscale itself rejects cycles. */
 const DEPTH = 5;
 
-/** An IPv4 address as a number. */
+/** Returns HCL that converts an IPv4 address to a number. */
 const numeric = (address: string): string => `sum([for i, octet in split(".", ${address}) : octet * pow(256, 3 - i)])`;
 
-/** Whether a destination holds an address; `sets` is what {@link nodesOfSets} makes. */
+/** Returns HCL that tests whether a destination contains an address. `sets` is the result of {@link nodesOfSets}. */
 export function holds(target: string, address: string, sets: string, { sections }: Reach): string {
   return `anytrue([for range in [try(${sections}.hosts[trimprefix(${target}, "host:")], ${target})] : try(
     contains(${sets}[range], ${address}),
@@ -25,14 +26,18 @@ export function holds(target: string, address: string, sets: string, { sections 
   )])`;
 }
 
-/** Addresses of nodes by IP set. A set's members are taken in their order: the last one that holds an address adds or removes it. */
+/**
+ * Returns HCL that maps each IP set to the node addresses in it. Members are evaluated in order: the last one that
+ * contains an address adds or removes it.
+ */
 export function nodesOfSets(reach: Reach): string {
   const target = `trimprefix(trimprefix(member, "add "), "remove ")`;
   const next = (sets: string): string => `{for name, members in try(${reach.sections}.ipsets, {}) : name => [
     for address in ${reach.addresses} : address
     if !try(reverse([for member in members : startswith(member, "remove ") if ${holds(target, "address", sets, reach)}])[0], true)
   ]}`;
-  // What still changes at the end is nested deeper: then every set counts as one that holds all nodes.
+  // If the result still changes at the last level, the sets are nested deeper, and every set is assumed to contain all
+  // nodes.
   const settled = `{for name, held in sets${DEPTH} : name => [
     for address in ${reach.addresses} : address if contains(held, address) || jsonencode(sets${DEPTH}) != jsonencode(sets${DEPTH - 1})
   ]}`;

@@ -1,15 +1,18 @@
-/** What a deploy needs of the tailnet's devices and of the provider's credentials. */
+/** The device tags and OAuth scopes that a deploy requires. */
 import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags, type TailnetEnvironment } from "./policy";
 
 export interface DeviceTagging {
   readonly name: string;
   readonly address: string;
   readonly tags: readonly string[];
-  /** Foundation adds its tags during the deploy; the operator's must be there before it. */
+  /** Who applies the tags: foundation during the deploy, or the operator before it. */
   readonly taggedBy: "foundation" | "operator";
 }
 
-/** The tags that each existing device must carry. A machine that the policy names by address needs none, and is left out. */
+/**
+ * Returns the tags that each existing device must have. Machines that the policy names by address need none, and are
+ * omitted.
+ */
 export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
   const byOperator = (name: string, addresses: readonly string[], tag: string | undefined): DeviceTagging[] =>
@@ -44,7 +47,9 @@ export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
   ];
 }
 
-/** Whether foundation creates an auth key for the witness. One that is on the tailnet already needs none. */
+/**
+ * Returns whether foundation creates an auth key for the witness. A witness that is already on the tailnet needs none.
+ */
 export function createsWitnessKey({ witness }: Pick<TailnetEnvironment, "witness">): boolean {
   return witness.tailnetName === undefined;
 }

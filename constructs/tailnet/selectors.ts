@@ -1,6 +1,7 @@
 /**
- * How grants and tests name machines. A tag names a device only once foundation has tagged it, and devices are tagged
- * one at a time. So whatever already runs on existing machines is also granted by address, which holds throughout.
+ * The selectors (tags and addresses) by which grants and tests name machines. A tag matches a device only after
+ * foundation has tagged it, and devices are tagged one at a time. Services that already run on existing machines are
+ * therefore also granted by address, which stays valid throughout.
  */
 import { isIPv4 } from "node:net";
 import { CLUSTER_PORTS as P } from "../../contracts/services";
@@ -10,12 +11,14 @@ import { legacyIsTagged, tailnetTags, type TailnetEnvironment } from "./policy";
 export const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
 export const isAddress = (selector: string): boolean => isIPv4(selector);
 
-/** Addresses of the three nodes; a witness that Vultr creates has none yet. */
+/** Returns the nodes' tailnet addresses, omitting a witness that Vultr creates, whose address is not known yet. */
 export function nodeAddresses({ nodes, witness }: TailnetEnvironment): string[] {
   return [...nodes, witness].flatMap(({ tailnetAddress }) => tailnetAddress ?? []);
 }
 
-/** The nodes' addresses where the nodes are in use before the first deploy; empty for blank machines. */
+/**
+ * Returns the nodes' addresses if the nodes are in use before the first deploy, or an empty list for blank machines.
+ */
 function nodesInUse(environment: TailnetEnvironment): string[] {
   const { nodes, nomad, witness } = environment;
   const inUse =
@@ -29,7 +32,7 @@ export function nomadServers(environment: TailnetEnvironment): string[] {
   return [tailnetTags(environment).server, ...nodesInUse(environment)];
 }
 
-/** The adopted cluster's other clients. */
+/** Returns the addresses of the adopted cluster's clients other than the three nodes. */
 export function adoptedClients({ nomad }: TailnetEnvironment): string[] {
   return unique(nomad.adopt?.clients ?? []);
 }
@@ -39,7 +42,7 @@ export function nomadClients(environment: TailnetEnvironment): string[] {
   return unique([app, client, ...adoptedClients(environment)]);
 }
 
-/** Every machine of the Nomad cluster runs a Consul agent. */
+/** Returns the selectors of the Consul agents: every Nomad server and client runs one. */
 export function consulAgents(environment: TailnetEnvironment): string[] {
   return unique([...nomadClients(environment), ...nomadServers(environment)]);
 }
@@ -54,13 +57,19 @@ export function consulServers(environment: TailnetEnvironment): string[] {
   return tailnet.consulTag ? [tailnet.consulTag, ...consulServersOnNodes(environment)] : unique(consul.servers);
 }
 
-/** Where operators and the legacy lease use Consul's HTTP API: the servers, and the node that `consul.address` names. */
+/**
+ * Returns the selectors of the hosts on which operators and the legacy worker's lease use Consul's HTTP API: the
+ * servers, and the node in `consul.address`.
+ */
 export function consulApiHosts(environment: TailnetEnvironment): string[] {
   const { hostname } = new URL(environment.consul.address);
   return unique([...consulServers(environment), ...nodeAddresses(environment).filter((it) => it === hostname)]);
 }
 
-/** Consul's usual HTTP ports and that of `consul.address`, unless it is only forwarded from loopback. */
+/**
+ * Returns Consul's standard HTTP and HTTPS ports, plus the port of `consul.address` unless that is a forwarded port on
+ * loopback.
+ */
 export function consulApiPorts({ consul }: TailnetEnvironment): number[] {
   const address = new URL(consul.address);
   const forwarded = ["127.0.0.1", "localhost"].includes(address.hostname);
@@ -71,13 +80,13 @@ export function portOfUrl({ port, protocol }: URL): number {
   return Number(port || (protocol === "https:" ? 443 : 80));
 }
 
-/** Empty without Vault. */
+/** Returns the selectors of the Vault servers, or an empty list if the environment has no Vault. */
 export function vaultServers({ tailnet, vault }: TailnetEnvironment): string[] {
   if (!vault) return [];
   return tailnet.vaultTag ? [tailnet.vaultTag] : unique(vault.servers);
 }
 
-/** The legacy host, where it is none of the nodes. */
+/** Returns the selector of a legacy host that is not one of the nodes: its tag, or else its address. */
 export function legacyHost(environment: TailnetEnvironment): string[] {
   return [legacyIsTagged(environment) ? tailnetTags(environment).legacy : environment.legacy.host.tailnetAddress];
 }

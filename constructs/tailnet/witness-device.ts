@@ -1,27 +1,30 @@
-/** The witness as the tailnet sees it, once it has joined. */
+/** Looks up the witness's tailnet device after it has joined. */
 import { ref, Token, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { DataTailscaleDevice } from "../../bindings/tailscale/data-tailscale-device";
 import { Duration } from "../../contracts/units";
 import { TerraformData } from "../state/terraform-data";
 
-/** A new machine boots, updates its package lists, installs Tailscale and joins: some minutes. Past this, its console says what went wrong. */
+/**
+ * How long to wait for the witness to join. Booting, updating package lists and installing Tailscale take a few
+ * minutes. After a timeout, the machine's console shows the cause.
+ */
 const JOIN_DEADLINE = Duration.minutes(15);
 
 export interface WitnessDeviceProps {
   /** Name under which the machine joins (`tailscale up --hostname`). */
   readonly hostname: string;
-  /** When the key that it joins with was made, RFC 3339 (Tailnet.witnessAuthKeyCreatedAt). */
+  /** Creation time of the machine's auth key, in RFC 3339 format (Tailnet.witnessAuthKeyCreatedAt). */
   readonly joinedAfter: string;
-  /** Id of the machine. Its address is read again only when this id changes. */
+  /** ID of the machine. Its address is read again only when this ID changes. */
   readonly machineId: string;
-  /** The machine itself: nothing is asked before it exists. */
+  /** The machine's resource. The device is looked up only after it exists. */
   readonly dependsOn: ITerraformDependable[];
 }
 
-/** Waits until the witness has joined, and knows its address. */
+/** Waits until the witness has joined the tailnet, and exposes its address. */
 export class WitnessDevice extends Construct {
-  /** IPv4 address on the tailnet; a token. */
+  /** The witness's tailnet IPv4 address, as a Terraform token. */
   readonly address: string;
 
   constructor(scope: Construct, id: string, { hostname, joinedAfter, machineId, dependsOn }: WitnessDeviceProps) {
@@ -33,7 +36,7 @@ export class WitnessDevice extends Construct {
       lifecycle: {
         postcondition: [
           {
-            // Tailscale keeps the device of a removed machine, beside a new one of the same name.
+            // Reject a stale device: Tailscale keeps a removed machine's device alongside a new one with the same name.
             condition: `\${timecmp(self.created, ${joinedAfter}) >= 0}`,
             errorMessage:
               `The tailnet's device ${hostname} (\${join(" and ", self.addresses)}) joined on \${self.created}, ` +
@@ -44,7 +47,8 @@ export class WitnessDevice extends Construct {
       },
     });
     const address = `[for address in data.tailscale_device.${device.friendlyUniqueId}.addresses : address if can(cidrnetmask("\${address}/32"))][0]`;
-    // While a change of the machine is planned, its address is unknown to Terraform, which would replace every certificate that names the address.
+    // Store the address in the state. Otherwise it would be unknown whenever a change to the machine is planned, and
+    // Terraform would replace every certificate that contains it.
     const record = new TerraformData(this, "address", {
       input: { address: `\${${address}}` },
       triggersReplace: { machine: machineId },
@@ -60,7 +64,7 @@ export class WitnessDevice extends Construct {
         ],
       },
     });
-    // A token: assertPlain admits it in a script, and refuses other text that looks like an expression.
+    // Use a cdktf token, because `assertPlain` rejects any other interpolation in a script.
     this.address = Token.asString(ref(`terraform_data.${record.friendlyUniqueId}.output.address`));
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The name under which the witness joins the tailnet. Each machine has one of its own, which is kept in a tag of it at
- * Vultr: the tailnet keeps a machine that is gone, and its address would be taken for the new one's. A machine that is
- * gone, or has never joined, has no name any more, so the next plan makes another, with another key.
+ * Generates the hostname under which the witness joins the tailnet. Each machine gets a unique name, stored in a Vultr
+ * tag, because the tailnet keeps a deleted machine's device and its address could be mistaken for the new machine's. If
+ * the machine was deleted or never joined, the next plan generates a new name and a new auth key.
  */
 import { TerraformLocal } from "cdktf";
 import { Construct } from "constructs";
@@ -9,13 +9,19 @@ import { DataTailscaleDevices } from "../../bindings/tailscale/data-tailscale-de
 import { DataVultrInstances } from "../../bindings/vultr/data-vultr-instances";
 import type { Environment } from "../../environments/schema";
 
-/** A device's name has 63 characters at most, and the description of a key 50. */
+/**
+ * Maximum length of the hostname before its timestamp. A device name is limited to 63 characters, and an auth key's
+ * description to 50.
+ */
 const LONGEST_PREFIX = 35;
 
 export class WitnessName extends Construct {
-  /** An expression, known at plan. */
+  /** The hostname, as a Terraform expression that is known at plan time. */
   readonly value: string;
-  /** Of the key by which the machine joins: a new machine has a new one, which is good once. */
+  /**
+   * Description of the witness's single-use auth key. It changes with the hostname, so that a new machine gets a new
+   * key.
+   */
   readonly keyDescription: string;
 
   constructor(scope: Construct, id: string, environment: Pick<Environment, "name" | "witness">) {
@@ -43,12 +49,12 @@ export class WitnessName extends Construct {
   }
 }
 
-/** Of a machine that has the witness's own name. */
+/** Returns the constant auth key description for a witness whose hostname is `witness.name`, without a timestamp. */
 export function lastingKeyDescription({ name }: Pick<Environment, "name">): string {
   return `${name} witness`.slice(0, 50);
 }
 
-/** By which the platform knows its machine. */
+/** Returns the Vultr tags by which the platform identifies its witness instance. */
 export function witnessMachineTags(environment: string): string[] {
   return [environment, "gvfx", "nomad-witness"];
 }

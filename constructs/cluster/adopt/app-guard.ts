@@ -1,13 +1,17 @@
-/** Fails every plan of foundation while the app also runs as foreign jobs in an adopted cluster. */
+/**
+ * Fails every plan of foundation while an adopted cluster also runs the app in jobs that the platform did not register.
+ */
 import { DataNomadAllocations } from "@cdktf/provider-nomad/lib/data-nomad-allocations";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-jobs";
 
 export interface ForeignAppGuardProps {
-  /** The platform's namespace, whose jobs have the same IDs. */
+  /**
+   * The platform's Nomad namespace. It is excluded from the check, because the platform's own jobs have the same IDs.
+   */
   readonly namespace: string;
-  /** Nomad's ACL bootstrap. */
+  /** Nomad's ACL bootstrap, which must complete before allocations can be listed. */
   readonly dependsOn: ITerraformDependable[];
 }
 

@@ -1,14 +1,22 @@
-/** Recognizes the app among Nomad jobs that the platform did not register. Their worker takes no lease, so ours must not run beside it. */
+/**
+ * Recognizes the app among Nomad jobs that the platform did not register. A worker in such a job acquires no lease, so
+ * the platform's worker must not run at the same time.
+ */
 
-/** Job IDs in the app's own job files, and the runs of its batch jobs. Valid in JavaScript, Go and `grep -E`. */
+/**
+ * Matches the job IDs in the app's own job files, and the child jobs of its batch jobs. Valid in JavaScript, Go and
+ * `grep -E`.
+ */
 export const APP_JOB_ID =
   "^gvfx-(api|frontend|rl-service|convex|postgres|objectstore|worker|worker-egress-check|binance-worker|binance-backfill|bingx-full-backfill)(/|$)";
 
-/** What a renamed job still contains: one of the app's images, or the worker's entry point. */
+/** Matches the specification of an app job that was renamed: one of the app's images, or the worker's entry point. */
 export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
 
+/** Part of an error message: why the platform refuses a cluster that already runs the app. */
 export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
 
+/** Part of an error message: what to do about a cluster that already runs the app. */
 export const APP_JOBS_FIX =
   "Deploy to other machines, because the platform does not migrate from these jobs. " +
   "Keep their Convex, Postgres and object store running: they hold the app's data. " +

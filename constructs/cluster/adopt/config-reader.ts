@@ -1,21 +1,25 @@
-/** Shell: lists and rewrites the settings of a Nomad agent's configuration file, in HCL or JSON. Nodes have only awk for this. */
+/**
+ * Shell functions that list and rewrite the settings in a Nomad agent's HCL or JSON configuration file. They use awk,
+ * the only suitable tool on the nodes.
+ */
 
-/** Replaces the value of each setting whose `path=value` matches. */
+/** A rule that replaces the value of each Nomad setting whose `path=value` matches. */
 export interface Rewrite {
-  /** Without spaces. Valid in JavaScript and awk. */
+  /** Pattern for `path=value`. It must contain no spaces, and be valid in both JavaScript and awk. */
   readonly match: RegExp;
-  /** Valid in both HCL and JSON. */
+  /** Replacement value, valid in both HCL and JSON. */
   readonly value: "false" | "true" | "0" | "1" | '""' | "[]";
 }
 
-/** Formats rules as the argument of `rewrite_config`. */
+/** Formats rewrite rules as the quoted RULES argument of the shell function `rewrite_config`. */
 export function formatRewrites(rules: readonly Rewrite[]): string {
   return `'${rules.map(({ match, value }) => `${match.source} ${value}`).join("\n")}'`;
 }
 
 /**
- * `list_config FILE` prints "PATH<tab>VALUE" lines. Paths are in lower case, because Nomad ignores the case of keys,
- * and a list of values is printed as `[a,b]`. `rewrite_config FILE RULES` prints the file with values replaced.
+ * Defines two shell functions. `list_config FILE` prints a "PATH<tab>VALUE" line for each Nomad setting. Paths are in
+ * lower case, because Nomad ignores the case of keys, and a list is printed as `[a,b]`. `rewrite_config FILE RULES`
+ * prints the file with values replaced.
  */
 export const CONFIG_READER = String.raw`
 parse_config() { # FILE MODE RULES

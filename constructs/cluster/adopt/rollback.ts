@@ -1,12 +1,16 @@
-/** The script that adoption leaves on each node, and the way in which both directions stop an agent. */
+/**
+ * The rollback script that adoption installs on each node, and the shell function with which both adoption and rollback
+ * stop a Nomad agent.
+ */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 
-/** Ends the line of /etc/hosts that the Nomad unit adds in a mixed Consul layout. */
+/** Ends the /etc/hosts line that the Nomad unit adds when only some Consul servers run on the nodes. */
 export const HOSTS_MARK = "# gvfx-jwks";
 
 /**
- * An ordinary stop could end the tasks too (systemd's default KillMode), or drain the node and leave the
- * cluster (leave_on_interrupt). Nomad's stores survive SIGKILL, and the next agent reattaches to the tasks.
+ * Defines the shell function `kill_agent UNIT`, which stops a Nomad agent with SIGKILL. A normal stop could also kill
+ * the tasks (systemd's default KillMode), or drain the node and leave the cluster (leave_on_interrupt). Nomad's state
+ * survives SIGKILL, and the next agent reattaches to the tasks.
  */
 export const KILL_AGENT = String.raw`
 kill_agent() { # UNIT
@@ -23,7 +27,10 @@ kill_agent() { # UNIT
 }
 `;
 
-/** Follows the settings that `keep` writes. Every step can be repeated. */
+/**
+ * Body of the script that restores a node's former Nomad agent. The shell function `keep` writes its variables before
+ * it. Every step is idempotent.
+ */
 export const ROLLBACK = String.raw`
 say() { printf '%s: %s\n' "$node" "$*" || true; }
 fail() { say "ERROR: $*" >&2; exit 1; }

@@ -1,12 +1,14 @@
 /**
- * Which of the operator's Nomad settings adoption resets or refuses. Any other setting is kept, unless the platform's
- * file sets it too. Nomad merges files in order, but a later file cannot turn a switch off, empty a value or shorten a list.
+ * The settings of an existing Nomad agent that adoption resets or refuses. Any other setting is kept, unless the
+ * platform's file also sets it. Nomad merges files in order, but a later file cannot set a boolean to false, clear a
+ * value or shorten a list.
  */
 import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
 import { formatRewrites, type Rewrite } from "./config-reader";
 
+/** A rule that resets one of the operator's Nomad settings during adoption. */
 export interface Reset extends Rewrite {
-  /** Shown in the adoption plan. */
+  /** Why the setting is reset. Shown in the adoption plan. */
   readonly reason: string;
 }
 
@@ -15,7 +17,10 @@ const LEFTOVER_TLS = "it would take effect with TLS, which the platform configur
 const LEFTOVER_VAULT = "it would apply to the platform's Vault";
 const METRICS = "the rollout and the alerts read Nomad's metrics by their default names";
 
-/** Applied to the copies of the operator's files. The originals are not changed. */
+/**
+ * Resets that adoption applies to its copies of the operator's Nomad configuration files. The originals are not
+ * changed.
+ */
 export const RESETS: readonly Reset[] = [
   { match: /^leave_on_(interrupt|terminate)=/, value: "false", reason: "a restart must not remove a voter" },
   { match: /^server\.(start_join|retry_join)=/, value: "[]", reason: JOIN },
@@ -44,16 +49,17 @@ export const RESETS: readonly Reset[] = [
   { match: /^telemetry\.prefix_filter=/, value: "[]", reason: METRICS },
 ];
 
-/** Stands for a secret value in the survey's output. */
+/** Placeholder that replaces a secret value in the output of the adoption survey. */
 export const HIDDEN = "(hidden)";
 
-/** With all services on one node, and their replacements during a rollout. */
+/** Lowest accepted `node_max_allocs`: enough for all services on one node, plus their replacements during a rollout. */
 const MIN_ALLOCATIONS = 30;
 const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
 
 /**
- * Defines `survey_settings`, which prints a "setting" line for each setting and a "problem" line for each refused one,
- * and `copy_config FILE`, which prints a file with RESETS applied. Needs CONFIG_READER and the survey's functions.
+ * Defines the shell functions `survey_settings`, which prints a "setting" line for each Nomad setting and a "problem"
+ * line for each refused one, and `copy_config FILE`, which prints a file with RESETS applied. Requires CONFIG_READER
+ * and the other functions of SURVEY.
  */
 export const SETTINGS = String.raw`
 copy_config() { rewrite_config "$1" ${formatRewrites(RESETS)}; }

@@ -1,4 +1,7 @@
-/** Shell: reads an existing Nomad cluster through one of its servers, and decides whether it can be adopted. Shared by foundation and the CLI. */
+/**
+ * Shell functions that inspect an existing Nomad cluster through one of its servers, and decide whether it can be
+ * adopted. Used by foundation and the CLI.
+ */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { ADOPTION_STATE, adoptedConfigDir } from "../paths";
@@ -6,14 +9,21 @@ import { APP_JOB_CONTENT, APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-
 import { CONFIG_READER } from "./config-reader";
 import { SETTINGS } from "./settings";
 
-/** Nomad upgrades in place across two feature releases, and 1.10 removed settings that older agents may depend on. */
+/**
+ * Oldest Nomad version that can be adopted. Nomad upgrades in place across two feature releases, and 1.10 removed
+ * settings that older agents may depend on.
+ */
 const OLDEST_VERSION = "1.10.0";
 
-/** Flags whose settings the platform's configuration replaces anyway. Any other flag would be lost with the former unit. */
+/**
+ * Command-line flags of the former agent that the platform's configuration overrides anyway. Any other flag would be
+ * lost when the systemd unit is replaced.
+ */
 const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|node|log-level|join|retry-join|encrypt";
 
 /**
- * Variables that SURVEY reads besides those of `ownershipSettings`; none unless the environment adopts a cluster.
+ * Returns the shell variables that SURVEY reads in addition to those of `ownershipSettings`. Empty unless the
+ * environment adopts a cluster.
  * @param root prefix of every path, for tests
  */
 export function adoptionSettings(env: Environment, name: string, root: string = ""): Readonly<Record<string, string>> {
@@ -46,7 +56,10 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
 
 const { nomadHttp, nomadRpc, nomadSerf } = CLUSTER_PORTS;
 
-/** Reads the former agent's API. Nodes have no jq, so this relies on `?pretty`, which prints one value per line. */
+/**
+ * Shell functions that query the former Nomad agent's API. Nodes have no jq, so they rely on `?pretty`, which prints
+ * one value per line.
+ */
 const FORMER_API = String.raw`
 flatten() { # [PATH]: prints PATH=VALUE lines; with PATH, the JSON members of that object instead
   awk -v wanted="$*" '
@@ -253,10 +266,16 @@ survey() {
 }
 `;
 
-/** Defines `survey`, which changes nothing. Needs `$former` (see `former_agent`), and root. */
+/**
+ * Defines the read-only shell function `survey`, which reports whether the existing Nomad cluster can be adopted.
+ * Requires root, and the former agent's PID in `$former` (see `former_agent`).
+ */
 export const SURVEY = FORMER_API + CONFIG_READER + SETTINGS + CHECKS;
 
-/** Ends the script when this node's agent cannot be adopted. Needs SURVEY and `fail`. */
+/**
+ * Defines the shell function `refuse_unadoptable`, which exits with an error if the node's Nomad agent cannot be
+ * adopted. Requires SURVEY and `fail`.
+ */
 export const REFUSE_UNADOPTABLE = String.raw`
 refuse_unadoptable() {
   surveyed=$(survey) || fail "the existing Nomad cluster could not be inspected, so nothing was changed. Fix: npm run gvfx -- doctor"

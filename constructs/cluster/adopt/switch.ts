@@ -1,12 +1,16 @@
-/** Shell: replaces the former agents on all three servers together, and restores them if the new cluster does not form. */
+/**
+ * Shell functions that replace the former Nomad agents on all three servers at once, and restore them if the new
+ * cluster does not form.
+ */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 
-/** Runs WATCHDOG, so that it outlives the SSH session and a reboot. */
+/** The systemd unit that runs the adoption watchdog, so that it survives a closed SSH session and a reboot. */
 export const WATCHDOG_UNIT = "gvfx-adoption.service";
 
 /**
- * Each node decides alone, by a condition that all three share: every agent is healthy over TLS. One failed node
- * therefore returns all of them, and the cluster is never left split. Follows the settings that `arm_watchdog` writes.
+ * Body of the watchdog script, which confirms or rolls back the switch to the new agent. Each node decides
+ * independently, but on the same condition: every agent is healthy over TLS. One failed node therefore rolls back all
+ * three, and the cluster is never left split. `arm_watchdog` writes the script's variables before it.
  */
 const WATCHDOG = String.raw`
 finish() {
@@ -54,7 +58,10 @@ touch "$kept/confirmed"
 finish
 `;
 
-/** Needs SURVEY, BUNDLE_FILES, KILL_AGENT, `assign` and the settings of `applySettings`. */
+/**
+ * Defines the shell function `switch_agents`, which replaces the former Nomad agent under the watchdog. Requires
+ * SURVEY, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `applySettings`.
+ */
 export const SWITCH = String.raw`
 refuse_during_switch() {
   ! systemctl is-active --quiet ${WATCHDOG_UNIT} ||

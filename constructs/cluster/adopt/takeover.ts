@@ -1,4 +1,7 @@
-/** Shell: keeps what adoption replaces, and carries the former configuration over. */
+/**
+ * Shell functions that back up the files which adoption replaces, and copy the former Nomad agent's configuration for
+ * the new agent.
+ */
 import { IMAGE_DELAY } from "../nomad-agent";
 import { KILL_AGENT, ROLLBACK } from "./rollback";
 import { SWITCH } from "./switch";
@@ -64,8 +67,9 @@ keep() {
 `;
 
 /**
- * The new agent reads copies of the former files first, with the resets of settings.ts, and the platform's after them.
- * A plugin's block replaces an earlier one whole, so the Docker plugin's is merged here.
+ * Defines the shell function `carry_over`, which copies the former agent's configuration files with RESETS applied. The
+ * new agent reads the copies first, then the platform's files. A plugin block completely replaces an earlier one, so
+ * `carry_over` merges the Docker plugin's block itself.
  */
 const CARRY_OVER = String.raw`
 # Nomad 2.0 reports a plugin's configuration with its defaults, and with null for what is unset, which it does not read back.
@@ -100,5 +104,8 @@ carry_over() {
 }
 `;
 
-/** Needs SURVEY, BUNDLE_FILES and the settings of `applySettings`. */
+/**
+ * All shell functions that take over an existing Nomad agent: backup, configuration copy, trial start and switch.
+ * Requires SURVEY, BUNDLE_FILES and the variables of `applySettings`.
+ */
 export const TAKEOVER = [KILL_AGENT, KEEP, CARRY_OVER, TRIAL, SWITCH].join("");

@@ -1,7 +1,10 @@
-/** Shell: proves that Nomad starts with the merged configuration, while the former agent still runs. */
+/** Shell functions that verify, while the former agent still runs, that Nomad starts with the merged configuration. */
 import { formatRewrites, type Rewrite } from "./config-reader";
 
-/** A second client would manage the node's containers and cgroups. The other settings write or connect outside the trial. */
+/**
+ * Settings that are disabled for the trial agent. A second client would manage the node's containers and cgroups; the
+ * other settings write logs or send metrics outside the trial.
+ */
 const ISOLATION: readonly Rewrite[] = [
   { match: /^(client\.enabled|enable_syslog)=/, value: "false" },
   {
@@ -12,9 +15,9 @@ const ISOLATION: readonly Rewrite[] = [
 ];
 
 /**
- * `nomad config validate` omits the checks that an agent makes at its start, such as those of the join settings.
- * So a server is started without a network, and with an empty data directory and /run that only it can see.
- * Needs CONFIG_READER, BUNDLE_FILES and the settings of `applySettings`.
+ * Defines the shell function `check_merged_config`. `nomad config validate` omits the checks that an agent makes at
+ * startup, such as those of the join settings, so the function also starts a trial server without a network, and with a
+ * private, empty data directory and /run. Requires CONFIG_READER, BUNDLE_FILES and the variables of `applySettings`.
  */
 export const TRIAL = String.raw`
 reject_config() {

@@ -1,6 +1,9 @@
-/** Shell: the node's Consul agent, which is either the platform's own or the operator's. */
+/** Shell functions that install the platform's Consul agent on a node, or wait for the operator's existing agent. */
 
-/** Needs BUNDLE_FILES, INSTALL_PROGRAMS and the settings of `applySettings`. */
+/**
+ * Defines the shell functions `add_consul_trust`, `apply_consul` and `await_existing_consul`. Requires BUNDLE_FILES,
+ * INSTALL_PROGRAMS and the variables of `applySettings`.
+ */
 export const CONSUL_AGENT = String.raw`
 add_consul_trust() {
   [ -r "$gossip_key_file" ] || fail "$gossip_key_file is missing, so the Consul agent could not connect to its servers; nothing was changed. It holds the gossip key of the existing Consul cluster (base64, one line, root only). From a node that has it: ssh OTHER sudo cat $gossip_key_file | ssh THIS 'sudo sh -c \"umask 077; cat >$gossip_key_file\"'. Then deploy foundation again"

@@ -1,11 +1,11 @@
-/** Shell: unpacks the bundle, tells what differs from the node, and writes it. */
+/** Shell functions that unpack a node's bundle, compare it with the installed files, and install it. */
 
-/** First word of the line that opens a file in the bundle. */
+/** First word of the header line that precedes each file in a node's bundle. */
 export const FILE_MARK = "@@file";
 
 /**
- * A bundle is text: for each file a line `@@file UNIT MODE GROUP PATH`, then its
- * lines. Needs `$work`, `$bundle`, `$state`, `say`.
+ * Defines the shell functions that unpack and install a bundle. A bundle is text: for each file, a header line `@@file
+ * UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
  */
 export const BUNDLE_FILES = String.raw`
 unpack() {

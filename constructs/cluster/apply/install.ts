@@ -1,10 +1,12 @@
-/** Shell: puts a program of an exact version in place. Used by the apply script and by the witness's first boot. */
+/**
+ * Shell functions that install a pinned version of Nomad or Consul. Used by the apply script and by the witness's
+ * first-boot script.
+ */
 
 /**
- * `program_ready NAME VERSION URL SHA256` leaves the program in `$work/NAME`
- * when the node has another version or none; `program_place NAME` moves it in
- * place. Apart, so a download never happens between a wait and a restart.
- * Needs `$work`, `$programs`, `$cache`, `say` and `fail`.
+ * Defines two shell functions. `program_ready NAME VERSION URL SHA256` downloads a binary to `$work/NAME` unless that
+ * version is installed, and `program_place NAME` installs it. They are separate so that no download runs between a
+ * health check and a restart. Requires `$work`, `$programs`, `$cache`, `say` and `fail`.
  */
 export const INSTALL_PROGRAMS = String.raw`
 program_version() { # NAME: the version that is in place, nothing when there is none

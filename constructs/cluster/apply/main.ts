@@ -1,11 +1,12 @@
-/** Shell: the order of things on one node. */
+/** The main sequence of the script that applies a bundle on one node. */
 
 /**
- * Three modes. `prepare`, for adoption only: everything that can be done while the former
- * agent runs, so that all three servers then switch within seconds. `start`: an adopted node switches. A node whose server does not run, or has never been in a
- * cluster, is brought up at once: starting a server cannot cost a quorum, and
- * the first start of all three would wait for ever otherwise. `turn`: everything
- * else, one node after the other, with a healthy cluster before and after.
+ * Last part of the apply script, which runs in one of three modes:
+ * - `prepare` (adoption only) does everything that is possible while the former agent runs, so that all three servers
+ * can then switch within seconds.
+ * - `start` switches an adopted node, and immediately starts a server that is down or has never joined a cluster.
+ * Starting a server cannot break quorum, and the first start of all three would otherwise wait forever.
+ * - `turn` applies every other change, one node at a time, and requires a healthy cluster before and after.
  */
 export const MAIN = String.raw`
 for tool in curl sha256sum cmp systemctl; do

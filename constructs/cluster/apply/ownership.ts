@@ -1,17 +1,22 @@
-/** Shell: finds Nomad and Consul installations that the platform did not create. Shared by foundation and doctor. */
+/**
+ * Shell functions that find Nomad and Consul installations which the platform did not create. Used by foundation and
+ * doctor.
+ */
 import { hasExistingConsul, type Environment } from "../../../environments/schema";
 import { consulPaths, nomadPaths, ROLLOUT_STATE } from "../paths";
 
-/** What an operator can do about a foreign installation. */
+/**
+ * Part of an error message: the operator's options for a Nomad or Consul installation that the platform did not create.
+ */
 export const FOREIGN_AGENT_FIX =
   "To keep Consul, list the node in consul.servers or consul.existingAgents. " +
   "To keep Nomad, start its agent and set nomad.adopt (docs/guides/adopt.md). " +
   "If nothing needs this installation, stop its agents and move the listed units and files away";
 
 /**
- * Variables that FOREIGN_AGENTS reads.
+ * Returns the shell variables that FOREIGN_AGENTS reads.
  * @param root prefix of every path, for tests
- * @param name of the node. @default one without an existing Consul agent
+ * @param name the node's name. @default a node without an existing Consul agent
  */
 export function ownershipSettings(
   env: Environment,
@@ -44,7 +49,10 @@ export function ownershipSettings(
   };
 }
 
-/** `foreign_agents` prints one finding per line, and fails when it cannot list processes. It writes nothing, and needs root. */
+/**
+ * Defines the read-only shell function `foreign_agents`, which prints one line for each Nomad or Consul process, unit
+ * or file that the platform did not create. It requires root, and fails if it cannot list processes.
+ */
 export const FOREIGN_AGENTS = String.raw`
 # Releases without the mark left a fingerprint or, when interrupted, at least the Consul unit, which they wrote first.
 is_ours() {
@@ -95,7 +103,10 @@ foreign_agents() {
 }
 `;
 
-/** Ends the script on a foreign node, and sets `$former`. Needs `fail`. */
+/**
+ * Shell fragment that exits with an error if the node has a Nomad or Consul installation that the platform did not
+ * create. Otherwise it sets `$former` to the PID of the agent to adopt, if any. Requires `fail`.
+ */
 export const REFUSE_FOREIGN_NODE = String.raw`${FOREIGN_AGENTS}
 found=$(foreign_agents) || fail "ps could not list the processes, so an existing cluster cannot be ruled out; nothing was changed. Fix: apt-get install -y procps"
 found=$(printf '%s' "$found" | awk '!seen[$0]++ { printf "%s%s", (NR > 1 ? ", " : ""), $0 }')

@@ -1,10 +1,13 @@
-/** Shell: what the servers say of the cluster, and waiting for it. Every question is one that needs no token. */
+/**
+ * Shell functions that check the Nomad cluster's health and wait for it. They use only Nomad endpoints that need no ACL
+ * token.
+ */
 
 /**
- * Needs `$address`, `$http_port`, `$rpc_port`, `$servers` (how many there are),
- * `others` (a function that prints "NAME ADDRESS" lines), `$ca`, `$poll`,
- * `$peer_wait`, `$settle_wait`, `$answer_wait`, `$consul_wait`, `$consul_http_port`,
- * `$nomad_service`, `$nomad_secrets`, `say` and `fail`.
+ * Defines the shell functions that guard quorum around a restart. Requires `$address`, `$http_port`, `$rpc_port`,
+ * `$servers` (the server count), `others` (a function that prints "NAME ADDRESS" lines), `$ca`, `$poll`, `$peer_wait`,
+ * `$settle_wait`, `$answer_wait`, `$consul_wait`, `$consul_http_port`, `$nomad_service`, `$nomad_secrets`, `say` and
+ * `fail`.
  */
 export const QUORUM = String.raw`
 get() {

@@ -1,4 +1,4 @@
-/** The script that brings one node to its bundle. It runs on the node, as root, with /bin/sh. */
+/** Assembles the apply script, which installs a bundle on one node. It runs on the node as root, under /bin/sh. */
 import { posix } from "node:path";
 import { quoted } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
@@ -23,24 +23,50 @@ import { QUORUM } from "./quorum";
 
 export { quoted };
 
+/**
+ * Rollout phase that the apply script runs: prepare an adoption, start a stopped server, or take a turn in the rolling
+ * restart.
+ */
 export type ApplyMode = "prepare" | "start" | "turn";
 
+/** Timeouts and intervals of the apply script. */
 export interface ApplyTimings {
-  /** For how long the other servers may be unhealthy before a restart is refused. @default 3 min: a server that has just joined becomes a voter after about one (measured) */
+  /**
+   * How long to wait for the other servers to become healthy before refusing a restart. @default 3 min: a server that
+   * has just joined becomes a voter after about 1 min (measured)
+   */
   readonly peerWait: Duration;
-  /** For how long the cluster may take to be whole after a restart. @default 6 min: a machine that takes another's name waits for more than two until gossip gives it up (measured) */
+  /**
+   * How long to wait for the cluster to become healthy after a restart. @default 6 min: a replacement machine waits
+   * more than 2 min for gossip to release its predecessor's name (measured)
+   */
   readonly settleWait: Duration;
-  /** For how long an agent may take from its start to its first answer. @default 90 s: fingerprints, Docker's among them, come first */
+  /**
+   * How long to wait for a started agent's first response. @default 90 s: the agent first runs its fingerprinters,
+   * including Docker's
+   */
   readonly answerWait: Duration;
-  /** For how long it must then be whole. @default 10 s: autopilot's own server_stabilization_time, before which a server is not a voter again */
+  /**
+   * How long the cluster must stay healthy after a restart. @default 10 s: autopilot's server_stabilization_time, after
+   * which a server becomes a voter again
+   */
   readonly stable: Duration;
-  /** For how long the Consul agent may know no leader, and Nomad not be healthy in it. @default 1 min: six tries to join, six rounds of the check */
+  /**
+   * How long to wait for the Consul agent to find a leader, and for Nomad's health check in Consul to pass. @default 1
+   * min: six join attempts, or six check intervals
+   */
   readonly consulWait: Duration;
-  /** Between two looks. @default 2 s: three requests each, nothing to a server */
+  /** Interval between health checks. @default 2 s: each check makes three requests, a negligible load for a server */
   readonly poll: Duration;
-  /** Time for an adopted cluster to become healthy before it is rolled back. @default 60 s: the former one then serves within 90 s */
+  /**
+   * How long an adopted cluster has to become healthy before it is rolled back. @default 60 s: the former cluster then
+   * serves again within 90 s
+   */
   readonly switchWait?: Duration;
-  /** Time for the other servers to stop their former agents. @default 15 s: a former leader marks a silent client down after 20 s */
+  /**
+   * How long the other servers have to stop their former agents. @default 15 s: a former leader marks a client down
+   * after 20 s without a heartbeat
+   */
   readonly switchGrace?: Duration;
 }
 
@@ -57,20 +83,20 @@ function list(name: string, lines: readonly string[]): string {
   return lines.length === 0 ? `${name}() { :; }` : `${name}() {\n  cat <<'END'\n${lines.join("\n")}\nEND\n}`;
 }
 
-/** Shell assignments, one per setting. */
+/** Formats each setting as a quoted shell assignment. */
 export function formatSettings(settings: Readonly<Record<string, string>>): string[] {
   return Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`);
 }
 
-/** First lines; Terraform joins them, the settings and the body. */
+/** Returns the first lines of the apply script. Terraform appends the node's settings and APPLY_BODY. */
 export function applyHead(mode: ApplyMode): string {
   return `#!/bin/sh\nset -eu\nmode=${mode}`;
 }
 
 /**
- * What one node's run differs by.
- * @param nodes the whole cluster
- * @param root prefix of every path on the node; for tests, which have no node. @default ""
+ * Returns the node-specific part of the apply script: its variables, and the functions `others` and `volumes`.
+ * @param nodes all nodes of the cluster
+ * @param root prefix of every path on the node, for tests. @default ""
  */
 export function applySettings(
   env: Environment,
@@ -147,7 +173,7 @@ export function applySettings(
   ].join("\n");
 }
 
-/** Defines `say` and `fail`, and restarts the script as root. Needs `$node`. */
+/** Shell fragment that defines `say` and `fail`, and re-executes the script as root. Requires `$node`. */
 export const AS_ROOT = String.raw`
 # What is unpacked here is keys.
 umask 077
@@ -175,7 +201,7 @@ trap 'rm -rf "$work" "$bundle" "$staging"-folder-*.sh' EXIT
 trap 'exit 1' HUP INT TERM
 `;
 
-/** The same on every node. */
+/** The part of the apply script that is the same on every node. */
 export const APPLY_BODY = [
   AS_ROOT,
   WORKSPACE,
