@@ -1,4 +1,4 @@
-/** `gvfx data`: the app's data is exported, checked, moved, filled up, backed up and restored. */
+/** `gvfx data`: commands that export, validate, move, backfill and restore the app's data. */
 import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { backfillCommands } from "./backfill/command";
@@ -6,7 +6,10 @@ import { convexCommands } from "./convex/command";
 import { restoreCommands } from "./restore/command";
 import { snapshotCommands } from "./snapshot/command";
 
-/** @param environment is read only by a command that needs one */
+/**
+ * Builds the `gvfx data` command group.
+ * @param environment called only by subcommands that need the environment
+ */
 export function dataCommand(environment: () => Environment, moveCommands: readonly Command[]): Command {
   const data = new Command("data").description("manage Convex snapshots, market data, backups and restores");
   const groups: readonly (readonly [title: string, commands: readonly Command[]])[] = [

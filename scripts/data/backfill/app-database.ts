@@ -1,4 +1,4 @@
-/** The Postgres in which a side's app keeps its market data. */
+/** Returns the Postgres database in which the app stores market data, on the legacy host or on Nomad. */
 import type { Connection } from "../../systems/connection";
 import { legacyDatabase } from "../../systems/legacy/connect";
 import type { SqlDatabase } from "../../systems/legacy/psql";

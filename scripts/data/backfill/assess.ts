@@ -1,4 +1,4 @@
-/** Verdicts over what was read of one pair and feed. Pure: what is allowed comes from the environment (`coverage`). */
+/** Pure functions that judge the stored rows of one pair and feed against the environment's `coverage` limits. */
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { pluralize } from "../../command/format";
@@ -9,15 +9,17 @@ import { candleSeries, lengthText, timeSeries, type Window } from "./series";
 
 export type CoverageSettings = Environment["coverage"];
 
-/** Rows from later than that show that one of the clocks is wrong: then no silence can be told. */
+/** A row dated further in the future than this indicates a wrong clock, which makes gaps impossible to measure. */
 export const AHEAD_MS = 60_000;
-/** Reasons of a cell: more lines than that say the same again. */
+/** Maximum number of reasons listed for one pair and feed. Further reasons would be repetitive. */
 const MAX_REASONS = 6;
 
-/** A reading of rows' times, in milliseconds since 1970, or why there is none. */
+/** Row timestamps in epoch milliseconds, or the reason why they could not be read. */
 export type Reading = readonly number[] | { readonly unread: string };
 
-/** What the window of a feed is. Of an interval that is nearly as long as the window, at least two candles are looked at. */
+/**
+ * Returns the time window in which a feed is checked. For long candle intervals, it is widened to at least two candles.
+ */
 export function windowOf(feed: Feed, { history, live }: CoverageSettings, now: number, interval?: string): Window {
   const from = now - (FEED_RECORDS[feed].past ? history : live).milliseconds;
   return { now, from: interval === undefined ? from : Math.min(from, now - 2 * intervalMs(interval)) };
@@ -29,7 +31,10 @@ interface Judged {
   readonly reason?: string;
 }
 
-/** @param readings opening times by interval */
+/**
+ * Judges whether a pair has every expected candle in each interval.
+ * @param readings candle open times, by interval
+ */
 export function assessCandles(
   pair: string,
   readings: ReadonlyMap<string, Reading>,

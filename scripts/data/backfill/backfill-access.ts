@@ -1,4 +1,4 @@
-/** How the operator's machine gets at a side's api and Convex for a backfill and its proof. */
+/** Connects the operator's machine to the app's API and market data, for a backfill or a coverage check. */
 import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
 import { entriesFor } from "../../../contracts/env";
 import { allPairs } from "../../../contracts/markets";
@@ -18,16 +18,22 @@ import { withResolvedPairs, type MarketData } from "./market-data";
 import { postgresMarketData } from "./postgres-market-data";
 
 const TOKEN = "API_TOKEN";
-/** /health is answered from memory. */
+/** Short, because the app serves /health from memory. */
 const HEALTH_TIMEOUT = Duration.seconds(5);
 
 export interface BackfillAccess {
-  /** @throws Error when no api answers, or the token is missing */
+  /**
+   * Returns a client for the first healthy API address.
+   * @throws Error if no API responds, or the token is missing
+   */
   api(): Promise<AppApi>;
   readonly data: MarketData;
 }
 
-/** @throws Error when the lab is not up, or does not publish a port that is needed */
+/**
+ * Creates the API and market data clients for the legacy host or for Nomad.
+ * @throws Error if the lab is down, or does not publish a required port
+ */
 export function backfillAccess(connection: Connection, side: Side, signal?: AbortSignal): BackfillAccess {
   const { markets, tuning } = connection.env;
   const convex = convexAccess(connection, side);
@@ -45,7 +51,10 @@ export function backfillAccess(connection: Connection, side: Side, signal?: Abor
   };
 }
 
-/** Where a side's api may be asked: for Nomad the gateway of either app node. @throws Error when a lab publishes none */
+/**
+ * Returns the URLs of the app's API. On Nomad, these are the gateways of both app nodes.
+ * @throws Error if the lab does not publish the API's port
+ */
 export function apiAddresses(connection: Connection, side: Side): string[] {
   const { env } = connection;
   return resolveSideUrls(connection, side, {
@@ -80,12 +89,12 @@ async function answering(addresses: readonly string[], side: Side, signal: Abort
   );
 }
 
-/** An app that is given no API_TOKEN takes every call: legacy may run so. */
+/** Returns the app's API_TOKEN. Legacy may run without one, in which case it accepts every request. */
 export async function apiToken(connection: Connection, side: Side): Promise<string | undefined> {
   return side === "legacy" ? connection.variables[TOKEN]?.trim() || undefined : readSecretValue(connection, TOKEN);
 }
 
-/** How long the app lets an ingest be before it takes it for dead: as it is deployed, or the app's default. */
+/** Returns the age at which the app treats an ingestion run as dead: the deployed setting, or the app's default. */
 export function runTimeout(env: Environment): Duration {
   const key = "INGESTION_RUN_TIMEOUT_MIN";
   const minutes = Number(env.tuning.api[key] ?? entriesFor("api").find((entry) => entry.key === key)?.default ?? "30");

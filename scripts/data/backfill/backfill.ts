@@ -1,7 +1,7 @@
 /**
- * The backfill, pair by pair: calls of a few batches each, until the window is covered or the exchange gives no more.
- * Each call is short, is followed to its end in the app's own records when its answer does not come, and is written
- * down before and after, so nothing is done twice unseen.
+ * Backfills market data pair by pair, a few batches per API call, until the window is covered or the exchange has no
+ * more data. Each call is journaled before and after. If its response is lost, its outcome is read from the app's
+ * ingestion runs, so no call is repeated blindly.
  */
 import type { Progress, ProgressStep } from "../../command/progress";
 import { pluralize } from "../../command/format";
@@ -12,23 +12,24 @@ import { intervalMs } from "./interval";
 import type { PairOutcome, PairResult } from "./journal";
 import type { CandleEdges, MarketData } from "./market-data";
 
-/** The app asks the exchange for so many at once. */
+/** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_A_BATCH = 500;
 
 export interface BackfillOptions extends Waiting {
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
-  /** The most batches of 500 candles of each interval in one call; a call that needs fewer asks for fewer. */
+  /** Maximum number of 500-candle batches per interval in one API call. */
   readonly maxBatches: number;
-  /** Calls for one pair. */
+  /** Maximum number of API calls per pair. */
   readonly maxCalls: number;
   readonly progress: Progress;
   readonly signal?: AbortSignal;
 }
 
 /**
- * @returns a result for each pair, those of an earlier run of the same journal included
- * @throws OtherDatabase, an AbortError when interrupted, or Error when the api or Convex cannot be asked
+ * Backfills each pair, resuming from the journal.
+ * @returns a result for each pair, including pairs that an earlier run completed
+ * @throws DatabaseMismatchError, an AbortError if interrupted, or Error if the API or Convex is unreachable
  */
 export async function backfill(sources: BackfillSources, options: BackfillOptions): Promise<PairResult[]> {
   const { journal, data } = sources;
@@ -93,7 +94,7 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await edgesOf(data, pair, settings);
-  // The first call is made in any case: it brings the feeds that have no past, and the newest rows.
+  // Always make the first call: it fetches the newest rows and the feeds that have no history.
   for (let first = true; ; first = false) {
     const needed = await uncovered(data, edges, settings);
     const open = [...needed.keys()];
@@ -103,7 +104,8 @@ async function backfillPair(
         "calls-used-up",
         `${open.join(", ")} ${open.length === 1 ? "does" : "do"} not reach back ${settings.history}; repeat with more --max-calls or --max-batches`,
       );
-    // As many as the interval with the least to do needs: one call has one number for all, and years of days help nobody.
+    // One batch count applies to all intervals of a call, so use the smallest. A larger one would fetch years of daily
+    // candles.
     const batches = Math.min(maxBatches, ...(open.length > 0 ? needed.values() : [1]));
     const called = await makeCall(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },
@@ -138,7 +140,10 @@ async function edgesOf(
   return edges;
 }
 
-/** Intervals that do not reach from the window's begin to the newest whole candle, with the batches that each needs. */
+/**
+ * Returns the intervals whose candles do not span from the window's start to the newest closed candle, with the number
+ * of batches that each needs.
+ */
 async function uncovered(
   data: MarketData,
   edges: ReadonlyMap<string, CandleEdges>,

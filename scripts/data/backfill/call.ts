@@ -1,4 +1,7 @@
-/** One call of the app's ingest for one pair: when to make it, how it ended, and whether it wrote to the expected database. */
+/**
+ * Calls the app's ingest endpoint for one pair, determines the outcome, and checks that it wrote to the expected
+ * database.
+ */
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { AppApi, IngestResult, IngestCall } from "../../systems/app/ingestion";
@@ -6,7 +9,7 @@ import { followCall, runOf, waitForLock, type MadeCall, type Waiting } from "./f
 import type { BackfillJournal, PairOutcome } from "./journal";
 import type { MarketData } from "./market-data";
 
-/** A pair fails for want of the lock only after this many attempts, and not before the app's run timeout has passed. */
+/** A pair that cannot get the ingest lock fails only after this many attempts, and after the app's run timeout. */
 const MIN_ATTEMPTS = 21;
 /** The app audits every skipped call, so the delay between attempts grows by a second each time, up to this. */
 const MAX_RETRY_SECONDS = 15;
@@ -28,7 +31,7 @@ export class OtherDatabase extends Error {
   }
 }
 
-/** A call that failed or was refused. */
+/** An ingest call that failed or was refused. */
 interface Trouble {
   readonly outcome: Extract<PairOutcome, "failed" | "refused">;
   readonly note: string;
@@ -37,12 +40,12 @@ interface Trouble {
 export type CallResult = { readonly rows: number; readonly writtenAs?: string } | Trouble;
 
 /**
- * Makes one call as soon as the app's ingest lock is free, and follows it to its end.
+ * Makes one ingest call as soon as the app's ingest lock is free, and waits for its outcome.
  *
- * The worker is never paused. It takes the lock before it reads a pause, so a pause would not reserve the lock.
- * A pause also erases the feed's other settings, never expires, and stops the polled feeds that trading needs.
- * @param number of the call for its pair, from 1
- * @throws OtherDatabase, an AbortError, or Error when every further call would fail in the same way
+ * The worker is never paused. It takes the lock before it checks for a pause, so a pause would not reserve the lock. A
+ * pause also erases the feed's other settings, never expires, and stops the polled feeds that trading needs.
+ * @param number position of this call among the pair's calls, starting at 1
+ * @throws DatabaseMismatchError, an AbortError, or Error if every further call would fail in the same way
  */
 export async function makeCall(
   call: IngestCall,
@@ -74,7 +77,7 @@ export async function makeCall(
   }
 }
 
-/** Sends the call, and records it in the journal before and after. */
+/** Sends an ingest call, and records it in the journal before and after. */
 async function sendCall(
   call: IngestCall,
   number: number,
@@ -88,13 +91,13 @@ async function sendCall(
   const written = (outcome: string, rows: number): void =>
     journal.write({ event: "called", pair, call: number, outcome, rows });
   const answer = await api.ingest(call, signal).catch((error: unknown) => {
-    // Nothing was sent.
+    // The request was never sent.
     written("not-asked", 0);
     throw error;
   });
-  // The interruption may have cut off the answer. The next run finds out how this call ended.
+  // An interrupt may have cut off the response. The next run determines this call's outcome.
   signal?.throwIfAborted();
-  // With another token or role, or without that route, every further call is refused too.
+  // These statuses mean a wrong token, a wrong role or a missing route, so every further call would be refused too.
   if (answer.outcome === "refused" && [401, 403, 404, 501].includes(answer.status)) {
     written("refused", 0);
     throw new ProblemError(
@@ -121,7 +124,7 @@ async function settle(
     case "skipped":
       return "skipped";
     case "ingested":
-      // A run that Convex has no record of was written elsewhere.
+      // If Convex has no record of the run, the API wrote to another database.
       if (!runOf(await data.lockRuns(), made)) throw new OtherDatabase(api.address, data.address);
       return { rows: answer.rows, writtenAs: answer.pair };
     case "refused":
@@ -136,7 +139,8 @@ async function settle(
       const fate = await followCall(data, made, waiting);
       if (fate.outcome === "succeeded") return { rows: fate.run.rows };
       if (fate.outcome === "never-began") {
-        // The app closes a connection after ten silent seconds, so under load even the response to a skipped call is lost.
+        // The app closes a connection that is idle for ten seconds, so under load even the response to a skipped call
+        // is lost.
         if ((await data.lockRuns()).some(({ id }) => !made.known.includes(id))) return "skipped";
         return { outcome: "failed", note: `the call started no run (${answer.reason}); repeat this command` };
       }

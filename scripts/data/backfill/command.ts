@@ -1,4 +1,4 @@
-/** `gvfx data backfill` and `gvfx data coverage`: brings market data from the exchange, and proves what is there. */
+/** `gvfx data backfill` loads market data from the exchange. `gvfx data coverage` checks the stored data for gaps. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -22,15 +22,18 @@ import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
 import { storeAt, textCoverage } from "./text";
 
-/** What the app itself takes for a gap (DATA_GAP_HEAL_MAX_BATCHES): of fourteen intervals about a minute's work. */
+/**
+ * Matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES). For fourteen intervals, such a call takes
+ * about a minute.
+ */
 const DEFAULT_MAX_BATCHES = 10;
-/** A call brings 5,000 minutes: nine of them bring thirty days. */
+/** One call fetches 5,000 one-minute candles, so thirty days take nine calls. */
 const DEFAULT_MAX_CALLS = 25;
 const WAIT_EVERY = Duration.seconds(15);
 const VERDICT_EXIT: Readonly<Record<CoverageVerdict, number>> = {
   pass: EXIT.ok,
   fail: EXIT.failed,
-  // Released before there was one table.
+  // Kept for compatibility: this exit code was released before the CLI had a shared table of exit codes.
   inconclusive: EXIT.error,
 };
 
@@ -40,11 +43,11 @@ export interface BackfillDependencies extends CommandIo {
     side: Side,
     signal: AbortSignal,
   ) => BackfillAccess | Promise<BackfillAccess>;
-  /** Where journals and reports go. @default .gvfx/<environment>/data */
+  /** Returns the folder for journals and reports. @default .gvfx/<environment>/data */
   readonly folder?: (env: Environment) => string;
-  /** @default a timer */
+  /** Sleeps for the given time. @default a real timer */
   readonly wait?: (time: Duration, signal: AbortSignal) => Promise<void>;
-  /** Milliseconds of a clock that only goes forward. @default performance.now */
+  /** Monotonic clock, in milliseconds. @default performance.now */
   readonly clock?: () => number;
 }
 

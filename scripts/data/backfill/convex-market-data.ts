@@ -1,8 +1,7 @@
 /**
- * The market data in Convex, by the app's public functions: those that have an index are
- * read in pages. For trades and order books the app has none, only `data:query`, which
- * reads a whole table and so exceeds Convex's limits where the table is large; then
- * Convex's own listing of its CLI is read from the newest row backwards, with the admin key.
+ * Reads market data from Convex through the app's public functions, in pages where the table has an index. Trades and
+ * order books have only `data:query`, which scans the whole table and exceeds Convex's limits on a large one. The
+ * fallback is the system query of the Convex CLI, which reads newest first and needs the admin key.
  */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
@@ -10,11 +9,14 @@ import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { ConvexCalls } from "../../systems/convex/queries";
 import { LOCK_FEED, type CandleEdges, type IngestionRun, type MarketData } from "./market-data";
 
-/** Rows of a page: a fourth of what Convex lets one function read, so wide rows fit too. */
+/** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
 const PAGE = 4_000;
-/** Of the CLI's listing: an order book has some kilobytes, and an answer is read whole. */
+/**
+ * Rows per page of the CLI's system query. Small, because an order book has several kilobytes and each response is
+ * buffered.
+ */
 const ADMIN_PAGE = 500;
-/** The most that the app lists at once. */
+/** The app's maximum page size for ingestion runs. */
 const RUNS = 250;
 
 type TimedFeed = Exclude<Feed, "candles">;
@@ -42,7 +44,10 @@ const pageSchema = z.object({
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** @throws Error: a time that is none would be read as no row */
+/**
+ * Parses a row's timestamp into epoch milliseconds.
+ * @throws Error if the timestamp is invalid, because the row would otherwise count as missing
+ */
 function timeOf(value: unknown, table: string, field: string): number {
   const ms = typeof value === "string" ? Date.parse(value) : Number.NaN;
   if (Number.isNaN(ms))
@@ -55,8 +60,9 @@ function timeOf(value: unknown, table: string, field: string): number {
 }
 
 /**
- * @param adminKey asked for only where the app's own functions do not suffice; left out, they must
- * @param rowsAtOnce rows of a page. @default 4,000: what Convex lets one function read holds four of them
+ * Creates a market data reader backed by Convex.
+ * @param adminKey called only if a table is too large for the app's own functions. Without it, such a read fails
+ * @param rowsPerPage @default 4,000, a quarter of Convex's read limit per function
  */
 export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<string>, rowsAtOnce = PAGE): MarketData {
   const openTimePage = async (pair: string, interval: string, start?: string): Promise<number[]> =>
@@ -93,7 +99,8 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
     return data.map((row) => timeOf(row[field], FEEDS[feed], field));
   };
 
-  // All pairs of a table in one pass, for the pairs of one look; a later look begins later.
+  // Caches one scan per table, which serves all pairs of a coverage check. A later check has a later `from`, and scans
+  // again.
   const tails = new Map<
     TimedFeed,
     { readonly from: number; readonly byPair: Promise<ReadonlyMap<string, readonly number[]>> }
@@ -154,7 +161,10 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
   };
 }
 
-/** Pages of ascending times: each begins at the last one's end, which both of them hold. */
+/**
+ * Reads all pages of ascending timestamps. Each page starts at the previous page's last timestamp, so duplicates are
+ * skipped.
+ */
 async function inPages(
   from: number,
   rowsAtOnce: number,
@@ -176,7 +186,10 @@ async function inPages(
   }
 }
 
-/** A row is written after the moment that it is of: what was created before the window is not in it. */
+/**
+ * Returns the timestamps since `from` by pair, reading the table newest first. Stops at the first row created before
+ * `from`, because a row is always written after its own timestamp.
+ */
 async function readTail(
   calls: ConvexCalls,
   feed: TimedFeed,

@@ -1,44 +1,53 @@
-/** Finds out how an ingest ended whose answer did not arrive, from the app's own record in Convex. */
+/**
+ * Polls the app's ingestion runs in Convex, to wait for the ingest lock or to learn the outcome of a call whose
+ * response was lost.
+ */
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { IngestionRun, MarketData } from "./market-data";
 
-/** A look costs Convex one small query. */
+/** Each poll costs Convex one small query. */
 const LOOK_EVERY = Duration.seconds(2);
-/** After a cycle of the worker, the lock is free until the scheduler's next tick, which can be seconds away. */
+/**
+ * Short, because after a worker cycle the lock is free only until the scheduler's next tick, which can be seconds
+ * later.
+ */
 const IDLE_LOOK_EVERY = Duration.ms(500);
-/** Two machines' clocks may differ by this much. */
+/** Maximum tolerated clock skew between two machines. */
 const CLOCKS_DIFFER = Duration.seconds(60);
-/** The app begins its run within a second of the call; a busy app takes longer. */
+/** Time allowed for a call's run to appear. The app normally starts it within a second, but takes longer under load. */
 const BEGINS_WITHIN = Duration.seconds(30);
 
 export interface Waiting {
   /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
   readonly wait: (time: Duration) => Promise<void>;
-  /** Milliseconds of a clock that only goes forward. */
+  /** Monotonic clock, in milliseconds. */
   readonly clock: () => number;
-  /** Receives a line now and then that says what the command waits for. */
+  /** Receives occasional status lines about what the command is waiting for. */
   readonly say: (line: string) => void;
 }
 
 export type Fate =
   | { readonly outcome: "succeeded"; readonly run: IngestionRun }
   | { readonly outcome: "failed"; readonly run: IngestionRun }
-  /** Older than the app's limit: the process that ran it is gone. */
+  /** The run exceeded the app's run timeout, so its process is presumed dead. */
   | { readonly outcome: "abandoned"; readonly run: IngestionRun }
-  /** No such run appeared, so nothing was done. */
+  /** No run appeared for the call, so nothing was ingested. */
   | { readonly outcome: "never-began" };
 
-/** A call that was made, or was about to be. */
+/** State recorded just before an ingest call, used to identify the run that the call starts. */
 export interface MadeCall {
-  /** Milliseconds since 1970 by Convex's clock, just before it. */
+  /** Time just before the call, in epoch milliseconds by Convex's clock. */
   readonly at: number;
-  /** Ids of the lock's runs that there were before it. */
+  /** Ids of the ingestion runs that existed before the call. */
   readonly known: readonly string[];
 }
 
-/** The run that the call began: a manual one that was not there before. The worker's own runs do not count. */
+/**
+ * Finds the ingestion run that a call started: a manual run that did not exist before. The worker's scheduled runs are
+ * ignored.
+ */
 export function runOf(runs: readonly IngestionRun[], { at, known }: MadeCall): IngestionRun | undefined {
   return runs
     .filter(
@@ -47,7 +56,7 @@ export function runOf(runs: readonly IngestionRun[], { at, known }: MadeCall): I
     .at(-1);
 }
 
-/** Waits for the end of the run that a call began. */
+/** Waits until the ingestion run that a call started has ended, and returns its outcome. */
 export async function followCall(
   data: MarketData,
   call: MadeCall,
@@ -67,10 +76,10 @@ export async function followCall(
 }
 
 /**
- * Waits for the end of the ingest that holds the app's lock: a call made meanwhile would do nothing.
- * A run older than the app's limit does not count, because the next ingest takes over its lock.
- * @param now the database's time. It must not block: the lock may be free for only a few seconds
- * @returns the lock's runs while it is free; undefined when the next ingest has already taken it
+ * Waits until the run that holds the app's ingest lock ends, because a call made meanwhile would be skipped. A run
+ * older than the app's run timeout is ignored: the next ingest takes over its lock.
+ * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
+ * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
 export async function waitForLock(
   data: MarketData,

@@ -1,13 +1,15 @@
-/** Intervals of candles as the app and the exchange write them: "1m", "4h", "1d", "1w", "1M". */
+/** Parses candle intervals in the notation of the app and the exchange: "1m", "4h", "1d", "1w", "1M". */
 
 export const DAY_MS = 86_400_000;
-/** The mean month of the Gregorian calendar: 28 days and 31 both round to one of it, and two months to two. */
+/**
+ * Mean length of a Gregorian month. Both 28 and 31 days round to one such month, and two calendar months round to two.
+ */
 const MONTH_MS = 30.436875 * DAY_MS;
 const UNITS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS, M: MONTH_MS };
 
 /**
- * Milliseconds from one candle's opening to the next one's; of months the mean.
- * @throws RangeError when it is no interval
+ * Returns the length of a candle interval in milliseconds, using the mean length for months.
+ * @throws RangeError if the interval is invalid
  */
 export function intervalMs(interval: string): number {
   const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);

@@ -1,6 +1,6 @@
 /**
- * What a backfill has done, a line an event, written before and after each call: one that is killed goes on where it
- * was, and never makes a call again whose answer it does not know without asking what became of it.
+ * The backfill's journal: one JSON line per event, written before and after each API call. A killed backfill resumes
+ * from it, and looks up the outcome of an unanswered call before repeating it.
  */
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -11,20 +11,23 @@ import { lockFile } from "../../procedure/lock";
 import type { MadeCall } from "./follow";
 
 export const PAIR_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
-/** `covered`: the window is full at both ends. `exhausted`: the exchange gives no more. The others are not done. */
+/**
+ * Result of backfilling one pair. `covered`: the data reaches both ends of the window. `exhausted`: the exchange has no
+ * more data. Any other outcome leaves the pair incomplete.
+ */
 export type PairOutcome = (typeof PAIR_OUTCOMES)[number];
 
 const pairResult = z.object({
   pair: z.string(),
   outcome: z.enum(PAIR_OUTCOMES),
   calls: z.number(),
-  /** Rows that the app wrote, new or again. */
+  /** Number of rows that the app inserted or updated. */
   rows: z.number(),
   note: z.string().optional(),
 });
 export type PairResult = Readonly<z.output<typeof pairResult>>;
 
-/** What makes two backfills the same one. */
+/** Parameters that must match for a backfill to resume an earlier journal. */
 const scopeSchema = z.object({
   side: z.string(),
   pairs: z.array(z.string()).readonly(),
@@ -49,33 +52,33 @@ const eventSchema = z.discriminatedUnion("event", [
 export type JournalEvent = z.output<typeof eventSchema>;
 
 export interface JournalState {
-  /** Of pairs that need nothing more. */
+  /** Results of the completed pairs. */
   readonly done: readonly PairResult[];
-  /** Calls and rows so far of pairs that are not done. */
+  /** Call and row counts so far of the incomplete pairs. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
-  /** A call whose answer was never written down. */
+  /** The call that was sent but has no recorded outcome, if any. */
   readonly open: (MadeCall & { readonly pair: string }) | undefined;
 }
 
 export interface BackfillJournal {
-  /** Where it is, for sentences. */
+  /** Path of the journal file, for messages. */
   readonly path: string;
-  /** Whether it goes on with one that was not finished. */
+  /** Whether this journal continues an unfinished backfill. */
   readonly resumed: boolean;
   readonly state: JournalState;
-  /** On the disk when it returns. */
+  /** Appends an event, and flushes it to disk before returning. */
   write(event: JournalEvent): void;
   close(): void;
 }
 
 const LOCK = "running.pid";
-/** What was whole a day ago is not any more. */
+/** An older journal is not resumed, because the pairs that it lists as complete are out of date. */
 const RESUMED_WITHIN = Duration.hours(24);
 
 /**
- * Opens the journal of a backfill: the newest unfinished one of the same scope that began within a day, or a new one.
- * @param folder of the environment's backfills
- * @throws Error when another backfill of this environment runs on this machine
+ * Opens the newest unfinished journal that has the same scope and is less than a day old, or creates a new one.
+ * @param folder holds the environment's backfill journals
+ * @throws Error if another backfill of this environment is running on this machine
  */
 export function openJournal(
   folder: string,
@@ -112,12 +115,12 @@ export function openJournal(
   }
 }
 
-/** What another version wrote, and this one does not know, is left out. */
+/** Opens a journal file. Unrecognized events, such as those of another version, are skipped. */
 function linesOf(path: string): JsonLinesFile<JournalEvent> {
   return new JsonLinesFile(path, (value) => eventSchema.safeParse(value).data);
 }
 
-/** What a journal's events amount to. */
+/** Replays a journal's events to compute the backfill's progress. */
 export function stateOf(events: readonly JournalEvent[]): JournalState {
   const done = new Map<string, PairResult>();
   const begun = new Map<string, { calls: number; rows: number }>();
@@ -129,7 +132,7 @@ export function stateOf(events: readonly JournalEvent[]): JournalState {
       const before = begun.get(event.pair);
       begun.set(event.pair, { calls: event.call, rows: (before?.rows ?? 0) + event.rows });
     }
-    // What failed or was not finished is tried again, with its calls counted anew.
+    // A failed or incomplete pair is retried, with its call count reset.
     if (event.event === "pair" && (event.result.outcome === "covered" || event.result.outcome === "exhausted"))
       done.set(event.result.pair, event.result);
     else if (event.event === "pair") begun.delete(event.result.pair);

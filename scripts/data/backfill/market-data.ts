@@ -1,15 +1,18 @@
-/** What a backfill and its proof read from the app's tables: an interface to Convex, or to memory in tests. */
+/** The interface through which backfills and coverage checks read the app's market data. */
 import { resolvePair, type Feed } from "../../../contracts/markets";
 
-/** The app's lock: while a run of this "feed" is running, a second ingest does nothing and answers with an empty list. */
+/**
+ * Pseudo-feed that the app uses as its ingest lock. While one of its runs is active, another ingest does nothing and
+ * returns an empty list.
+ */
 export const LOCK_FEED = "__bingx_cycle_lock__";
 
 export interface IngestionRun {
   readonly id: string;
-  /** "manual": started by a request; "schedule": the worker's own. */
+  /** "manual" if a request started the run, "schedule" if the worker did. */
   readonly trigger: string;
   readonly status: string;
-  /** Milliseconds since 1970. */
+  /** Start time, in epoch milliseconds. */
   readonly startedAt: number;
   readonly finished: boolean;
   readonly rows: number;
@@ -17,22 +20,22 @@ export interface IngestionRun {
 }
 
 export interface CandleEdges {
-  /** Milliseconds since 1970 at which the oldest candle opens; undefined when there is none. */
+  /** Open time of the oldest candle in epoch milliseconds, or undefined if there are no candles. */
   readonly oldest: number | undefined;
   readonly newest: number | undefined;
 }
 
 export interface MarketData {
-  /** For messages. */
+  /** Location of the data store, for messages. */
   readonly address: string;
-  /** Milliseconds since 1970 by the clock of the machine that Convex is on. @throws Unreachable when it does not answer */
+  /** Returns the database host's time in epoch milliseconds. @throws Unreachable if the database does not respond */
   now(): Promise<number>;
-  /** Opening times of the candles since `from`, ascending. */
+  /** Returns the open times of the candles since `from`, in ascending order. */
   openTimes(pair: string, interval: string, from: number): Promise<readonly number[]>;
   edges(pair: string, interval: string): Promise<CandleEdges>;
-  /** Times of the rows since `from`, ascending. */
+  /** Returns the timestamps of a feed's rows since `from`, in ascending order. */
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
-  /** The newest runs of the app's ingest lock, newest first. */
+  /** Returns the recent runs that took the app's ingest lock, newest first. */
   lockRuns(): Promise<readonly IngestionRun[]>;
 }
 

@@ -1,4 +1,7 @@
-/** Looks at every pair and feed, and judges: what cannot be read is inconclusive, never a pass and never a failure. */
+/**
+ * Measures market data coverage for every pair and feed. Data that cannot be read is inconclusive, never a pass or a
+ * failure.
+ */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { Side } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
@@ -8,7 +11,9 @@ import { AHEAD_MS, assessCandles, assessTimes, windowOf, type CoverageSettings, 
 import type { MarketData } from "./market-data";
 import { type CoverageCell, type CoverageReport } from "./report";
 
-/** After that many in a row it is away, and each further question would only take its time. */
+/**
+ * After this many consecutive connection failures, the database counts as down and the remaining queries are skipped.
+ */
 const UNREACHABLE_IN_A_ROW = 3;
 
 export interface MeasureOptions {
@@ -18,13 +23,13 @@ export interface MeasureOptions {
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
   readonly progress?: Progress;
-  /** Ends the look with an error. */
+  /** Aborts the measurement with an error. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * Proves from the data itself how much of it is there.
- * @throws Unreachable when Convex does not answer at all
+ * Reads the stored rows of every pair and feed, and reports their gaps.
+ * @throws Unreachable if Convex does not respond at all
  */
 export async function measureCoverage(
   data: MarketData,
@@ -45,7 +50,7 @@ export async function measureCoverage(
     try {
       const times = await ask();
       unreachable = 0;
-      // What came in while this looked at other pairs is left out: all are judged at one moment.
+      // Ignore rows that arrived during the measurement, so that all pairs are judged at the same instant.
       const present = now + elapsed();
       return times.filter((time) => time <= now || time > present + AHEAD_MS);
     } catch (error) {

@@ -1,4 +1,7 @@
-/** The market data in the Postgres of TIMESCALE_URL. Each question is a connection to the data node, so one brings all pairs. */
+/**
+ * Reads market data from the Postgres of TIMESCALE_URL. Each query opens a connection to the data node, so one query
+ * fetches all pairs.
+ */
 import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
 import type { MarketData } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
@@ -9,21 +12,22 @@ const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 const inMs = (time: string): string => `round(extract(epoch FROM ${time}) * 1000)`;
 
 /**
- * @param pairs that are asked about: the app's tables are indexed by them
- * @param runs of the app's ingest lock, which are in Convex
+ * Creates a market data reader backed by Postgres.
+ * @param pairs all pairs that will be queried. The app's tables are indexed by pair
+ * @param runs reads the ingestion runs, which remain in Convex
  */
 export function postgresMarketData(
   { address, query: askAsIs }: SqlDatabase,
   pairs: readonly string[],
   { lockRuns }: Pick<MarketData, "lockRuns">,
 ): MarketData {
-  /** The app makes its tables when it first writes: until then there is no row. */
+  /** Runs a query, treating a missing table as empty: the app creates its tables on first write. */
   const ask: SqlDatabase["query"] = (sql) =>
     askAsIs(sql).catch((error: Error) => {
       if (/relation "\w+" does not exist/.test(error.message)) return [];
       throw error;
     });
-  /** The newest look at each series. */
+  /** Caches the latest query result of each table and interval. */
   const looks = new Map<string, { readonly from: number; readonly times: Promise<Times> }>();
   const since = async (from: number, table: string, time: string, interval?: string): Promise<Times> => {
     const series = `${table} ${interval ?? ""}`;

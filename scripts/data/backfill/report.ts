@@ -1,36 +1,38 @@
-/** What a look at the market data found: the proof that a backfill, and a cutover's gate, go by. */
+/** The market data coverage report, which decides whether a backfill succeeded and whether a cutover gate passes. */
 import type { Feed } from "../../../contracts/markets";
 import type { Side } from "../../systems/sides";
 
-/** `inconclusive`: it could not be judged, which is neither good nor bad news: look into it and ask again. */
+/**
+ * Result of a coverage check. `inconclusive` means that the data could not be judged: investigate, then check again.
+ */
 export type CoverageVerdict = "pass" | "fail" | "inconclusive";
 
-/** Rows that are missing between two that are there, or between one and an end of the window. */
+/** A period without rows, between two stored rows or at either end of the window. */
 export interface Gap {
-  /** ISO time of the last row before it, or the window's begin. */
+  /** ISO time of the last row before the gap, or the window's start. */
   readonly from: string;
-  /** ISO time of the first row after it, or now. */
+  /** ISO time of the first row after the gap, or the current time. */
   readonly to: string;
-  /** Candles that are missing; undefined for feeds that have no fixed step. */
+  /** Number of missing candles. Undefined for feeds without a fixed interval. */
   readonly missing?: number;
 }
 
-/** Rows of one pair in one table; of candles, of one interval. */
+/** Statistics about one pair's rows in one table. Candles have one series per interval. */
 export interface Series {
-  /** Of candles alone. */
+  /** Candle interval. Absent for other feeds. */
   readonly interval?: string;
-  /** In the window. */
+  /** Number of rows in the window. */
   readonly rows: number;
   /** ISO time of the oldest row in the window; undefined when there is none. */
   readonly oldest: string | undefined;
   readonly newest: string | undefined;
-  /** Every gap that is longer than allowed: of candles all, exactly. The first few (MAX_GAPS) are listed. */
+  /** The first MAX_GAPS gaps that exceed the allowed length. For candles, every missing candle counts as a gap. */
   readonly gaps: readonly Gap[];
-  /** How many there are, listed or not. */
+  /** Total number of gaps, including unlisted ones. */
   readonly gapCount: number;
-  /** Candles missing in all gaps; undefined for the other feeds. */
+  /** Total number of missing candles. Undefined for other feeds. */
   readonly missing?: number;
-  /** Milliseconds of the longest time without a row, the ends of the window included. */
+  /** Longest period without a row, in milliseconds, including the periods at either end of the window. */
   readonly longestSilenceMs: number;
 }
 
@@ -39,11 +41,11 @@ export interface CoverageCell {
   readonly feed: Feed;
   readonly table: string;
   readonly verdict: CoverageVerdict;
-  /** Why it is not a pass; empty when it is. */
+  /** Reasons for the verdict. Empty for a pass. */
   readonly reasons: readonly string[];
   /** ISO time at which the window begins; it ends at the report's `at`. */
   readonly since: string;
-  /** One, or of candles one an interval; what could not be read is not here. */
+  /** One series per candle interval, or a single one for other feeds. Unreadable series are omitted. */
   readonly series: readonly Series[];
 }
 
@@ -51,12 +53,12 @@ export interface CoverageReport {
   readonly version: 1;
   readonly environment: string;
   readonly side: Side;
-  /** Address of the Convex that was looked at. */
+  /** Address of the data store that was checked. */
   readonly convex: string;
-  /** ISO time, by the clock of the machine that Convex is on. */
+  /** ISO time of the check, by the database host's clock. */
   readonly at: string;
   readonly verdict: CoverageVerdict;
   readonly pairs: readonly string[];
-  /** Pair by pair in their order, feed by feed in FEED_NAMES' order. */
+  /** One result per pair and feed, ordered by `pairs` and then by FEED_NAMES. */
   readonly cells: readonly CoverageCell[];
 }

@@ -1,13 +1,14 @@
-/** Which pairs a command is about. */
+/** Resolves the `--pairs` and `--gold` options to trading pairs. */
 import { allPairs } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { parseList } from "../../command/options";
 
-/** Case and dashes do not make another market. */
+/** Normalizes a pair's name for comparison, ignoring case and dashes. */
 const token = (pair: string): string => pair.replace(/-/g, "").toUpperCase();
 
 /**
- * The named pairs, or the crypto section; the gold section besides, when it is asked for. Each once, as the catalog writes it.
+ * Returns the named pairs (by default the crypto section), plus the gold section if requested. The result has no
+ * duplicates and uses the catalog's spelling.
  * @throws Error that lists every pair that is not in the catalog
  */
 export function selectPairs(

@@ -1,23 +1,23 @@
-/** Gaps and silences in rows' times. Pure: milliseconds in, what is missing out. */
+/** Pure functions that find gaps in row timestamps, given in epoch milliseconds. */
 import { DAY_MS, intervalMs } from "./interval";
 import type { Gap, Series } from "./report";
 
-/** Listed one by one; more of them say nothing new, and a report stays readable. */
+/** Maximum number of gaps listed per series, to keep the report readable. */
 export const MAX_GAPS = 20;
 
 export interface Window {
-  /** Milliseconds since 1970. */
+  /** Start of the window, in epoch milliseconds. */
   readonly from: number;
   readonly now: number;
 }
 
 const iso = (ms: number): string => new Date(ms).toISOString();
-/** Ascending, each once: two rows of one moment are no gap. */
+/** Sorts timestamps in ascending order and removes duplicates. */
 const sorted = (times: readonly number[]): number[] => [...new Set(times)].sort((a, b) => a - b);
 
 /**
- * Candles by the times at which they open: every one that should be in the window and is not.
- * The newest whole candle may come late by `lateMs`; the one that is open now may be missing.
+ * Finds the candles that are missing from the window, given their open times. The newest closed candle may be up to
+ * `lateMs` late, and the currently open candle may be absent.
  */
 export function candleSeries(
   interval: string,
@@ -36,7 +36,7 @@ export function candleSeries(
     missing += count;
     if (gaps.length < MAX_GAPS) gaps.push({ from: iso(a), to: iso(b), missing: count });
   };
-  // At the window's begin whole steps count: the candle that was open then began before it.
+  // At the window's start, count only whole intervals: the candle that was open then started before the window.
   for (const [index, open] of times.entries())
     look(
       index === 0 ? from : times[index - 1],
@@ -58,7 +58,7 @@ export function candleSeries(
   };
 }
 
-/** Rows of a feed without a fixed step: every time without a row that is longer than `maxSilenceMs`. */
+/** Finds every period longer than `maxSilenceMs` without a row, for a feed that has no fixed interval. */
 export function timeSeries(times: readonly number[], { from, now }: Window, maxSilenceMs: number): Series {
   const inWindow = times.filter((time) => time >= from);
   const moments = sorted(inWindow);
@@ -81,7 +81,7 @@ export function timeSeries(times: readonly number[], { from, now }: Window, maxS
   };
 }
 
-/** "4 d 3 h", "2 min 5 s", "0.4 s": two units say enough. */
+/** Formats a duration with at most two units: "4 d 3 h", "2 min 5 s", "0.4 s". */
 export function lengthText(ms: number): string {
   const units: readonly (readonly [string, number])[] = [
     ["d", DAY_MS],

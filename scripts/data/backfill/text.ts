@@ -1,4 +1,4 @@
-/** The coverage as a table, for people. */
+/** Formats the coverage report for the terminal. */
 import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES } from "../../../contracts/markets";
 import { pluralize, formatColumns } from "../../command/format";
@@ -7,10 +7,16 @@ import { lengthText } from "./series";
 
 const WORDS: Readonly<Record<CoverageVerdict, string>> = { pass: "pass", fail: "FAIL", inconclusive: "unknown" };
 
-/** Where market data is read. @param address a URL, which is Convex's, or words */
+/**
+ * Describes the market data store for messages.
+ * @param address Convex's URL, or a description of another store
+ */
 export const storeAt = (address: string): string => (/^https?:/.test(address) ? `Convex at ${address}` : address);
 
-/** One line a pair and feed: of candles the intervals summed up, whose gaps the reasons name. */
+/**
+ * Formats the report as a table with one row per pair and feed. Candle intervals are summed; the reasons below the
+ * table name their gaps.
+ */
 export function textCoverage(report: CoverageReport, settings: Environment["coverage"]): string {
   const { cells, pairs } = report;
   const rows = cells.map((cell) => [cell.pair, cell.feed, WORDS[cell.verdict], ...figures(cell)]);
@@ -43,7 +49,8 @@ function figures({ series }: CoverageCell): string[] {
     minute(times("oldest")[0]),
     minute(times("newest").at(-1)),
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
-    // Of candles the shortest interval's: of long ones the interval itself would show.
+    // For candles, show the shortest interval's longest gap. For a long interval, that figure is merely the interval's
+    // length.
     lengthText(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }

@@ -1,4 +1,4 @@
-/** `--against SIDE` of validate and diff: opens the side, the snapshot, and compares. */
+/** Implements `--against SIDE` for validate and diff, which compares a snapshot file with a running Convex. */
 import type { Connection } from "../../systems/connection";
 import type { Side } from "../../systems/sides";
 import type { Progress } from "../../command/progress";
@@ -7,7 +7,7 @@ import type { SnapshotReport, TableDiff } from "../snapshot/types";
 import { diffAgainst, validateAgainst, type AgainstReport } from "./against";
 import { dataFolder, openSide, type ConvexDependencies } from "./sides";
 
-/** A snapshot that was checked offline already, against a running Convex. @throws when either cannot be read */
+/** Compares an already validated snapshot with a running Convex. @throws if either cannot be read */
 export async function validateFileAgainst(
   connection: Connection,
   report: SnapshotReport,
@@ -28,7 +28,10 @@ export async function validateFileAgainst(
   }
 }
 
-/** What a running Convex has in addition to the snapshot is "added". @throws when either cannot be read */
+/**
+ * Diffs a snapshot file with a running Convex. Documents that only Convex has count as "added".
+ * @throws if either cannot be read
+ */
 export async function diffFileAgainst(
   connection: Connection,
   path: string,

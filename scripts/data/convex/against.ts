@@ -12,15 +12,15 @@ import { isClosedRun, RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
 import { differingFields, parseExported, type Fields } from "../../systems/convex/values";
 
-/** Documents of a table that are compared from either end: a page is cheap for the backend. */
+/** Number of oldest, and of newest, documents compared per table. One page is cheap for the backend. */
 const SAMPLES = 100;
 /** Differing documents that are listed per table; the rest are counted. */
 const LISTED = 5;
 
 export interface AgainstOptions {
-  /** Tables that the platform cannot do without: the report names them, and says which have no rows. */
+  /** Tables that the platform requires. The report marks them, and flags the empty ones. */
   readonly criticalTables?: readonly string[];
-  /** The oldest and as many of the newest documents of each table are compared field by field. @default 100 */
+  /** Number of oldest, and of newest, documents per table that are compared field by field. @default 100 */
   readonly samples?: number;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
@@ -29,9 +29,9 @@ export interface AgainstOptions {
 export interface TableAgainst {
   readonly name: string;
   readonly inSnapshot: number;
-  /** Undefined: there is no such table. */
+  /** Document count in the running Convex, or undefined if it has no such table. */
   readonly inInstance: number | undefined;
-  /** Documents that were compared. */
+  /** Number of documents compared field by field. */
   readonly compared: number;
   readonly critical: boolean;
 }
@@ -48,16 +48,19 @@ export interface AgainstReport {
     readonly whole: number;
     readonly uncheckable: readonly { readonly place: string; readonly why: string }[];
   };
-  /** Compared runs that were running in the snapshot and are closed now, as expected. */
+  /**
+   * Number of sampled ingestion runs that are running in the snapshot and, as expected, were closed after the import.
+   */
   readonly closedRuns: number;
   /** Empty when every check passed. */
   readonly problems: readonly Problem[];
 }
 
 /**
- * Compares counts per table, sampled documents, every stored file and every model artefact.
- * @param report of the same snapshot, for its counts
- * @throws when the instance or the snapshot cannot be read
+ * Compares a snapshot with a running Convex: table counts, sampled documents, every stored file and every model
+ * artefact.
+ * @param report the snapshot's validation report, which supplies its counts
+ * @throws if the instance or the snapshot cannot be read
  */
 export async function validateAgainst(
   report: SnapshotReport,
@@ -144,7 +147,7 @@ function countProblem(
   };
 }
 
-/** The oldest and the newest documents by `_id`. */
+/** Returns a table's oldest and newest documents, keyed by `_id`. */
 async function sampleOf(instance: ConvexInstance, table: string, samples: number): Promise<Map<string, Fields>> {
   const sample = new Map<string, Fields>();
   for (const order of ["asc", "desc"] as const) {
@@ -194,15 +197,16 @@ async function compareSample(
 }
 
 export interface DiffAgainstOptions {
-  /** Folder for the export that is compared; it is removed afterwards. */
+  /** Folder for the temporary export, which is deleted after the comparison. */
   readonly folder: string;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
 }
 
 /**
- * Exports the instance and compares every document and file: what the instance has in addition is "added".
- * @throws when the export fails, or either snapshot cannot be read
+ * Exports the instance and diffs every document and file with the snapshot. Items that only the instance has count as
+ * "added".
+ * @throws if the export fails, or either snapshot cannot be read
  */
 export async function diffAgainst(
   path: string,

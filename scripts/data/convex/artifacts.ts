@@ -1,33 +1,36 @@
-/** Model artefacts: each row that names one, checked by its checksum wherever its bytes can be had. */
+/** Verifies the checksum of each model artefact that a Convex row references, where its bytes are accessible. */
 import { createHash } from "node:crypto";
 import type { Fields } from "../../systems/convex/values";
 
-/** Tables of the app whose rows name an artefact: model_artifacts keeps it, agent_versions uses it. */
+/** Tables whose rows reference a model artefact: model_artifacts stores it, and agent_versions uses it. */
 export const ARTIFACT_TABLES = ["model_artifacts", "agent_versions"] as const;
 
-/** A stored file as it was fetched and hashed. */
+/** Hash and size of a file that was downloaded from Convex's storage. */
 export interface FetchedFile {
-  /** Base64. */
+  /** Base64-encoded SHA-256 of the content. */
   readonly sha256: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
 }
 
 export interface ArtifactFiles {
-  /** By `_id` in _storage. */
+  /** Looks up a file by its `_id` in _storage. */
   byId(id: string): FetchedFile | undefined;
-  /** By the part of its address that names it. */
+  /** Looks up a file by the UUID in its storage URL. */
   byInternalId(internalId: string): FetchedFile | undefined;
 }
 
-/** "whole": its bytes have the row's checksum. "none": the row names no artefact. */
+/**
+ * Result of checking a row's artefact. "whole": the bytes match the row's checksum. "none": the row references no
+ * artefact.
+ */
 export type ArtifactVerdict =
   { readonly verdict: "whole" | "none" } | { readonly verdict: "damaged" | "uncheckable"; readonly why: string };
 
 /**
- * Checks one row. Where the bytes are depends on the app's age: in the row
- * (artifact_base64), in Convex's storage (convex://storage/<id>, or the file's
- * address), or outside of Convex, where nobody can look from here.
+ * Verifies the artefact that a row references. Depending on the app's version, the bytes are in the row
+ * (artifact_base64), in Convex's storage (convex://storage/<id>, or the file's URL), or outside Convex, where they
+ * cannot be checked.
  */
 export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdict {
   const uri = text(row.artifact_uri);

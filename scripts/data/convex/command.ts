@@ -1,4 +1,4 @@
-/** `gvfx data export`, `import`, `close-runs` and `admin-key`: a running Convex and files. */
+/** `gvfx data export`, `import`, `close-runs` and `admin-key`: the commands that operate on a running Convex. */
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
@@ -23,7 +23,7 @@ import { dataFolder, openSide, type ConvexDependencies } from "./sides";
 import { textAgainst, textContents, textProblems, textSnapshot } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
-  /** @default the secret store's */
+  /** Opens the store of Convex's admin key. @default the environment's secret store */
   readonly keys?: (connection: Connection) => AdminKeyStore;
 }
 

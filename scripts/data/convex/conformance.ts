@@ -1,4 +1,4 @@
-/** What the platform asks of a Convex, one thing after the other, on an instance that was made for it and has nothing in it. */
+/** Checks that Convex has every behaviour that the platform relies on. Needs a dedicated, empty instance. */
 import { join } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
 import type { Variables } from "../../command/io";
@@ -16,16 +16,16 @@ import { exportSnapshot } from "./export";
 import { importByCli, importSnapshot, targetContents } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
 
-/** Three parts of an upload, and every kind of value. */
+/** Test data set. It contains every Convex value type, and is large enough for a three-part upload. */
 const DATASET = { seed: 20_261_223, bytes: 12 * 2 ** 20, files: 12 };
 const VARIABLE = "GVFX_CONFORMANCE";
 
 export interface ConformanceOptions {
-  /** For files of its own. */
+  /** Folder for the checks' working files. */
   readonly folder: string;
-  /** A checkout with Convex functions, deployed as a data move does it. */
+  /** Path of a checkout with Convex functions, which are deployed as in a data move. */
   readonly functions: string;
-  /** INSTANCE_SECRET, to see that a key that is computed of it is taken. */
+  /** INSTANCE_SECRET. If given, an admin key derived from it is checked too. */
   readonly secret?: string;
   readonly variables: Variables;
   readonly signal?: AbortSignal;
@@ -33,11 +33,14 @@ export interface ConformanceOptions {
 
 export interface Conformity {
   readonly what: string;
-  /** What differs; undefined when nothing does. */
+  /** How Convex deviated from the expected behaviour, or undefined if the check passed. */
   readonly differs: string | undefined;
 }
 
-/** @throws Error when there is something in the instance already: all of it would be replaced */
+/**
+ * Runs the conformance checks in order, and yields each result.
+ * @throws Error if the instance already has data, because the checks would replace all of it
+ */
 export async function* conformity(
   access: ConvexAccess,
   { folder, functions, secret, variables, signal }: ConformanceOptions,
@@ -100,7 +103,7 @@ export async function* conformity(
   });
 }
 
-/** What cannot be done differs as well. */
+/** Runs one conformance check. An exception counts as a deviation. */
 async function difference(what: string, look: () => Promise<string | undefined>): Promise<Conformity> {
   try {
     return { what, differs: await look() };

@@ -1,4 +1,4 @@
-/** Why something could not be asked or done, as a sentence with what helps. */
+/** Formats an error as a message, adding troubleshooting hints for connection and SSH failures. */
 import { formatError } from "../../../environments/errors";
 import { Unreachable } from "../../systems/http";
 import { SshFailure } from "../../systems/ssh";

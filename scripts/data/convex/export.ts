@@ -1,4 +1,4 @@
-/** Exports a running Convex to a file, by the real CLI. The file is complete, or absent. */
+/** Exports a running Convex to a file with the Convex CLI. The file appears only once it is complete. */
 import { existsSync } from "node:fs";
 import { mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -8,21 +8,25 @@ import { silentProgress, type Progress } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
 import type { ConvexInstance } from "../../systems/convex/instance";
 
-/** A backend makes one export at a time; an interrupted command's export ends by itself. */
+/**
+ * Maximum wait for another export. A backend runs one at a time, and an interrupted command's export continues until it
+ * ends.
+ */
 const BUSY_PATIENCE = Duration.minutes(30);
 const LOOK_EVERY = Duration.seconds(1);
 
 export interface ExportOptions {
-  /** @default true */
+  /** Whether to export stored files too. @default true */
   readonly includeFiles?: boolean;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
 }
 
 /**
- * @param out path that does not exist yet
- * @returns bytes of the file
- * @throws Error when the path exists, CliFailure when the export failed
+ * Exports a snapshot, after waiting for any export in progress.
+ * @param out output path, which must not exist
+ * @returns the file's size in bytes
+ * @throws Error if the path exists, CliFailure if the export fails
  */
 export async function exportSnapshot(
   instance: ConvexInstance,
@@ -38,7 +42,7 @@ export async function exportSnapshot(
   const deadline = Date.now() + BUSY_PATIENCE.milliseconds;
   for (;;) {
     await othersExport(instance, deadline, progress, signal);
-    // What an interrupted download left.
+    // Remove the partial file of an interrupted download.
     await rm(partial, { force: true });
     const step = progress.step(`export from ${instance.access.side} (${instance.access.address})`);
     const watch = watchSize(partial, (bytes) => step.advance(bytes));
@@ -69,7 +73,7 @@ export async function exportSnapshot(
   }
 }
 
-/** A journal may name the file next, so it must survive a power cut. */
+/** Flushes a file or folder to disk. A journal may reference the export next, so it must survive a power loss. */
 async function onDisk(path: string): Promise<void> {
   const handle = await open(path, "r");
   try {
@@ -103,7 +107,7 @@ async function othersExport(
   step.done();
 }
 
-/** The CLI reports no progress while it downloads; the growing file shows it. */
+/** Reports download progress by polling the file's size, because the Convex CLI reports none. */
 function watchSize(path: string, grown: (bytes: number) => void): { end(): Promise<void> } {
   let seen = 0;
   const look = async (): Promise<void> => {

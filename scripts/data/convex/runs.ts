@@ -1,19 +1,18 @@
 /**
- * Ingestion runs that an import left "running". Their worker is gone, and the
- * app starts no run of the same source and feed while one is running: for
- * INGESTION_RUN_TIMEOUT_MIN (30 minutes). They are ended by the app's own
- * function, ingestion_runs:complete, with a summary that says who did it.
+ * Closes ingestion runs that an import left marked as "running". Their worker no longer exists, but they block new runs
+ * of the same source and feed for INGESTION_RUN_TIMEOUT_MIN (30 minutes). They are closed through the app's own
+ * ingestion_runs:complete, with a summary that names the import.
  */
 import type { Value } from "convex/values";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { differingFields, type Fields } from "../../systems/convex/values";
 
 export const RUNS_TABLE = "ingestion_runs";
-/** error_summary of a run that was closed. */
+/** The error_summary written to each run that the import closes. */
 export const CLOSED_SUMMARY = "closed by data import";
-/** Not "failed", after which the app asks the exchange for nothing for five minutes. */
+/** Status given to a closed run. With "failed", the app would stop querying the exchange for five minutes. */
 export const ABANDONED = "abandoned";
-/** What closing changes in a row. */
+/** Fields that change when a run is closed. */
 const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "status",
   "finished_at",
@@ -21,16 +20,19 @@ const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "error_summary",
   "updated_at",
 ]);
-/** What `complete` sets to null unless it is told. */
+/** Fields that ingestion_runs:complete sets to null unless they are passed. */
 const OPTIONAL = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
 
 export interface ClosedRuns {
   readonly closed: number;
-  /** `_id` of running rows without the `id` by which the app's function finds a run. */
+  /** The `_id`s of runs that could not be closed, because they lack the `id` field by which the app finds a run. */
   readonly withoutId: readonly string[];
 }
 
-/** @throws ConvexFailure "no-function" when runs must be closed and the app's functions are not deployed */
+/**
+ * Marks every running ingestion run as abandoned.
+ * @throws ConvexFailure "no-function" if there are runs to close and the app's functions are not deployed
+ */
 export async function closeRunningRuns(instance: ConvexInstance): Promise<ClosedRuns> {
   const running: Fields[] = [];
   if (!(await instance.tables()).includes(RUNS_TABLE)) return { closed: 0, withoutId: [] };
@@ -56,11 +58,11 @@ export async function closeRunningRuns(instance: ConvexInstance): Promise<Closed
   return { closed, withoutId };
 }
 
-/** Whether an instance's run is a snapshot's that was closed after the import, and nothing else was changed in it. */
+/** Returns whether a run differs from its version in the snapshot only by having been closed after the import. */
 export function isClosedRun(before: Fields, now: Fields): boolean {
   return (
     before.status === "running" &&
-    // Older versions failed it.
+    // Earlier releases closed runs with the status "failed".
     [ABANDONED, "failed"].includes(String(now.status)) &&
     now.error_summary === CLOSED_SUMMARY &&
     differingFields(before, now).every(

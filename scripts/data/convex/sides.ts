@@ -1,4 +1,4 @@
-/** What a command needs of one side: the running Convex and the real CLI for it. */
+/** Creates the Convex client and CLI for one side: the legacy host or Nomad. */
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
@@ -7,16 +7,19 @@ import { convexAccess, type ConvexAccess } from "../../systems/convex/access";
 import { convexCli, type ConvexCli } from "../../systems/convex/cli";
 import { ConvexInstance } from "../../systems/convex/instance";
 
-/** Snapshots, records of uploads, reports: of one environment, and for its operator's eyes. */
+/**
+ * Returns a path in the environment's local data folder, which holds the operator's snapshots, upload records and
+ * reports.
+ */
 export function dataFolder(env: Environment, ...below: readonly string[]): string {
   return join(".gvfx", env.name, "data", ...below);
 }
 
 export interface ConvexDependencies {
   readonly signal?: AbortSignal;
-  /** Sees what the CLI prints. */
+  /** Receives each line that the Convex CLI prints. */
   readonly say?: (line: string) => void;
-  /** @default by the environment */
+  /** Resolves a side's Convex address and credentials. @default read from the environment */
   readonly access?: (connection: Connection, side: Side) => ConvexAccess | Promise<ConvexAccess>;
 }
 
@@ -25,7 +28,10 @@ export interface OpenedSide {
   readonly cli: ConvexCli;
 }
 
-/** @throws Error when the lab is not up; whether Convex answers is not asked yet */
+/**
+ * Creates the Convex client and CLI for a side, without checking that Convex responds.
+ * @throws Error if the lab is down
+ */
 export async function openSide(
   connection: Connection,
   side: Side,

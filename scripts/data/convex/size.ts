@@ -1,13 +1,14 @@
-/** How much data a running Convex holds, without an export. */
+/** Estimates the data size of a running Convex without exporting it. */
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { Fields } from "../../systems/convex/values";
 
-/** Documents per table: one page, which is cheap for the backend. */
+/** Documents sampled per table: one page, which is cheap for the backend. */
 const SAMPLES = 100;
 
 /**
- * Approximates the uncompressed bytes of a snapshot: each table's newest documents stand for all, and files are exact.
- * @param counts documents by table
+ * Estimates a snapshot's uncompressed size in bytes. Table sizes are extrapolated from the newest documents; file sizes
+ * are exact.
+ * @param counts document count by table
  */
 export async function estimateBytes(
   instance: Pick<ConvexInstance, "documents" | "files">,

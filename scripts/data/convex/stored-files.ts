@@ -1,4 +1,7 @@
-/** Every stored file of a running Convex against a snapshot's rows: none missing, none too many, and each fetched and hashed. */
+/**
+ * Compares the stored files of a running Convex with a snapshot: finds missing and extra files, and downloads and
+ * hashes each one.
+ */
 import { silentProgress, type Progress } from "../../command/progress";
 import type { Problem, Snapshot } from "../snapshot/types";
 import type { ArtifactFiles, FetchedFile } from "./artifacts";
@@ -6,7 +9,10 @@ import { ConvexFailure } from "../../systems/convex/api";
 import { storagePath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
 import { parseExported } from "../../systems/convex/values";
 
-/** One after the other waits mostly for answers; more at once would only queue at the object store. */
+/**
+ * Parallel downloads. Sequential ones mostly wait for responses, and more than this would only queue at the object
+ * store.
+ */
 const CONCURRENCY = 4;
 /** Each kind of problem is listed for the first few files, and counted for the rest. */
 const LISTED = 20;
@@ -22,14 +28,17 @@ interface SnapshotRow {
 export interface StoredFilesResult extends ArtifactFiles {
   readonly inSnapshot: number;
   readonly inInstance: number;
-  /** Fetched, and of the right hash and size. */
+  /** Number of files that were downloaded with the expected hash and size. */
   readonly whole: number;
-  /** Of those, bytes. */
+  /** Total size of the intact files, in bytes. */
   readonly bytes: number;
   readonly problems: readonly Problem[];
 }
 
-/** @throws when the instance does not answer; what is wrong with files is in the result */
+/**
+ * Verifies every stored file against the snapshot, and returns the mismatches as problems.
+ * @throws if the instance does not respond
+ */
 export async function checkStoredFiles(
   instance: ConvexInstance,
   snapshot: Snapshot,
@@ -126,7 +135,11 @@ async function snapshotRows(snapshot: Snapshot): Promise<Map<string, SnapshotRow
   return rows;
 }
 
-/** The app's own way first, which is the one that must work. Without its functions: what the backend shows, and what an import keeps. */
+/**
+ * Returns the id in a file's storage URL. Unless the backend lists it, the app's storage:getFileUrl supplies it,
+ * because the app depends on that function. If that is not deployed, the snapshot's id is used, which an import
+ * preserves.
+ */
 async function address(
   instance: ConvexInstance,
   { id, internalId }: StoredFile,

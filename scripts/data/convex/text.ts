@@ -1,10 +1,10 @@
-/** What data commands print of a running Convex. */
+/** Formats the output of the Convex data commands. */
 import type { Problem, SnapshotReport } from "../snapshot/types";
 import { formatCount, formatColumns } from "../../command/format";
 import type { AgainstReport } from "./against";
 import type { TargetContents } from "../../systems/convex/import";
 
-/** Columns wide enough for their longest cell, the first to the left and the others to the right. */
+/** Formats rows as a table, with the first column left-aligned and the others right-aligned. */
 export function columns(rows: readonly (readonly string[])[]): string {
   return formatColumns(rows, (column) => column > 0).join("\n");
 }
@@ -14,7 +14,7 @@ export function textProblems(problems: readonly Problem[]): string {
     .flatMap(({ place, what, fix, more }, index) => [
       `  ${place}: ${what}`,
       ...(more ? [`    and ${formatCount(more)} more of this kind`] : []),
-      // What mends several is said below the last of them.
+      // A fix that consecutive problems share is printed once, after the last of them.
       ...(problems[index + 1]?.fix === fix ? [] : [`    ${fix}`]),
     ])
     .join("\n");

@@ -1,6 +1,6 @@
-/** Convex values in the notation of a snapshot, to the letter as `convex export` writes them. */
+/** Serializes Convex values exactly as `convex export` writes them in a snapshot. */
 
-/** number is a float64, bigint an int64. */
+/** A Convex value. `number` represents float64, and `bigint` represents int64. */
 export type Value =
   null | boolean | number | bigint | string | Uint8Array | readonly Value[] | { readonly [field: string]: Value };
 
@@ -14,7 +14,7 @@ export function valueText(value: Value): string {
   return fieldsText(value as { readonly [field: string]: Value });
 }
 
-/** Fields are sorted by name, as Convex keeps them. */
+/** Serializes an object with its fields sorted by name, as Convex stores them. */
 export function fieldsText(fields: { readonly [field: string]: Value }): string {
   const names = Object.keys(fields).sort();
   let text = "{";
@@ -22,7 +22,10 @@ export function fieldsText(fields: { readonly [field: string]: Value }): string 
   return `${text}}`;
 }
 
-/** As Rust's ryu writes a float: always with a dot or an exponent; beyond 16 digits, or below 0.00001, with an exponent. */
+/**
+ * Formats a float like Rust's ryu: always with a decimal point or an exponent. The exponent is used above 16 digits or
+ * below 0.00001.
+ */
 export function floatText(value: number): string {
   if (!Number.isFinite(value)) {
     const bytes = Buffer.alloc(8);
@@ -33,7 +36,7 @@ export function floatText(value: number): string {
   const plain = String(value);
   const size = Math.abs(value);
   if (value === 0 || (size >= 1e-5 && size < 1e16)) {
-    // JavaScript writes from 0.000001 on without an exponent: the same digits as ryu within these bounds.
+    // JavaScript uses no exponent from 0.000001 upwards, so within these bounds its digits match ryu's.
     return plain.includes(".") ? plain : `${plain}.0`;
   }
   return value.toExponential().replace("e+", "e");

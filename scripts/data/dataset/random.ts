@@ -1,9 +1,9 @@
-/** Numbers that look random and are the same for the same seed (mulberry32, public domain by T. Ettinger). */
+/** Seeded pseudorandom number generator (mulberry32, public domain by T. Ettinger). */
 
 export class Random {
   constructor(private state: number) {}
 
-  /** 32 bits. */
+  /** Returns an unsigned 32-bit integer. */
   next(): number {
     this.state = (this.state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.state ^ (this.state >>> 15), 1 | this.state);
@@ -11,7 +11,7 @@ export class Random {
     return (mixed ^ (mixed >>> 14)) >>> 0;
   }
 
-  /** From 0 to below `limit`. */
+  /** Returns an integer from 0 up to, but excluding, `limit`. */
   below(limit: number): number {
     return Math.floor((this.next() / 2 ** 32) * limit);
   }
@@ -19,7 +19,7 @@ export class Random {
 
 const BASE32 = "0123456789abcdefghjkmnpqrstvwxyz";
 
-/** An id of Convex's form: 32 characters of Crockford's base 32, the first of them the table's. */
+/** Generates a Convex-style id: 32 characters of Crockford's base 32, starting with the table's prefix. */
 export function randomId(random: Random, table: string): string {
   let id = table;
   for (let left = 0, bits = 0; id.length < 32; left -= 5, bits >>>= 5) {

@@ -1,13 +1,13 @@
-/** What a generated data set holds: tables that between them have every kind of Convex value. */
+/** The tables of a generated data set. Together they contain every Convex value type. */
 import { fieldsText, floatText, type Value } from "./notation";
 import { Random, randomId } from "./random";
 
 export interface DatasetTable {
   readonly name: string;
   readonly number: number;
-  /** The share of the documents' bytes that it gets. */
+  /** This table's fraction of the data set's document bytes. */
   readonly share: number;
-  /** At least so many documents, however small the data set. */
+  /** Minimum number of documents, regardless of the data set's size. */
   readonly least: number;
   document(
     random: Random,
@@ -67,7 +67,10 @@ function bytes(random: Random, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => random.next() & 255);
 }
 
-/** Each document has one value of every kind; which of the kind goes round, so all of them come. */
+/**
+ * Returns a document with one field of each value type. The values rotate with `index`, so that every sample value
+ * occurs.
+ */
 function kinds(random: Random, index: number): Record<string, Value> {
   return {
     nothing: null,
@@ -87,7 +90,7 @@ function kinds(random: Random, index: number): Record<string, Value> {
       [],
       {},
     ],
-    // Both kinds of number in one field: a whole float must stay one beside an int64.
+    // Mixes both number types in one field: an integral float must remain a float next to an int64.
     either: index % 2 === 0 ? BigInt(index) : index % 4 === 1 ? index : index + 0.25,
     ...(index % 5 === 0 ? {} : { sometimes: "present" }),
   };
@@ -143,10 +146,11 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
         creationTime,
       ),
   },
-  // No document at all: a table of its own kind of trouble.
+  // An empty table is an edge case for export and import.
   { name: "set_empty", number: 10_004, share: 0, least: 0, document: () => "" },
   {
-    // The bulk: small documents, as the feeds' are. Written by hand: a 1 GiB data set has three million of them.
+    // Most of the data: small documents like the feeds'. Serialized directly, because a 1 GiB data set has three
+    // million of them.
     name: "set_ticks",
     number: 10_005,
     share: 0.78,
@@ -159,11 +163,12 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
 ];
 
 function withIds(text: string, id: string, creationTime: string): string {
-  // "_creationTime" and "_id" sort behind upper case and before lower case, and no field here begins with upper case.
+  // "_creationTime" and "_id" sort after uppercase and before lowercase names, and no field here starts with an
+  // uppercase letter.
   return `{"_creationTime":${creationTime},"_id":"${id}",${text.slice(1)}`;
 }
 
-/** The documents of a table, as many as fill `size` bytes; each a line without its end. */
+/** Generates a table's documents until they fill `size` bytes. Each is a JSON line without its newline. */
 export function* documentsOf(
   table: DatasetTable,
   seed: number,

@@ -1,4 +1,4 @@
-/** Writes a generated data set as a snapshot's zip file, streaming: the same for the same seed and size, to the byte. */
+/** Streams a generated data set to a snapshot zip file. The same seed and size produce identical bytes. */
 import { createCipheriv, createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
@@ -11,29 +11,32 @@ import { DATASET_TABLES, documentsOf } from "./tables";
 
 export interface DatasetOptions {
   readonly seed: number;
-  /** Of documents and files together, uncompressed. Small values still give every table its least documents. */
+  /**
+   * Target uncompressed size of documents and files together. Every table gets its minimum number of documents
+   * regardless.
+   */
   readonly bytes: number;
-  /** The part of it that files get. 0: a snapshot without files. @default 0.25 */
+  /** Fraction of the bytes used for stored files. 0 produces a snapshot without files. @default 0.25 */
   readonly fileShare?: number;
-  /** @default 64, or fewer where each would have less than a kibibyte */
+  /** Number of stored files. @default 64, or fewer if each would be smaller than 1 KiB */
   readonly files?: number;
-  /** @default silent */
+  /** Receives progress updates. @default silent */
   readonly progress?: Progress;
 }
 
 export interface Dataset {
   readonly path: string;
-  /** Documents of each table by its name. */
+  /** Document count by table name. */
   readonly documents: Readonly<Record<string, number>>;
   readonly files: number;
-  /** Uncompressed. */
+  /** Uncompressed size in bytes. */
   readonly bytes: number;
 }
 
-/** Lines are handed to the compressor in pieces of about this size. */
+/** Approximate size of the chunks passed to the compressor. */
 const PIECE_BYTES = 128 * 1024;
 const MTIME = new Date("2026-01-01T00:00:00Z");
-/** Fast: the data set is for moving, not for keeping. */
+/** Fastest compression level, because the data set is only transferred and never archived. */
 const LEVEL = 1;
 
 const CONTENT_TYPES: readonly (readonly [string | undefined, string])[] = [
@@ -129,7 +132,7 @@ async function storedFiles(seed: number, bytes: number, wanted: number): Promise
   for (let index = 0; index < count; index++) {
     const id = randomId(random, "kg2");
     const [contentType, extension] = CONTENT_TYPES[index % CONTENT_TYPES.length];
-    // The third is empty: a file of no bytes is a file.
+    // The third file is empty, to cover zero-byte files.
     const size = index === 2 ? 0 : Math.floor(bytes / count) + random.below(512);
     const key = createHash("sha256").update(`${seed} ${index}`).digest();
     const hash = createHash("sha256");
@@ -148,7 +151,7 @@ async function storedFiles(seed: number, bytes: number, wanted: number): Promise
   return files;
 }
 
-/** A stream cipher's key stream: bytes that do not compress, as fast as they can be written. */
+/** Generates a file's content from a stream cipher's key stream, which is fast and incompressible. */
 function* fileBytes({ size, key }: Pick<StoredFile, "size" | "key">): Generator<Buffer> {
   const cipher = createCipheriv("aes-128-ctr", key.subarray(0, 16), key.subarray(16));
   const zeros = Buffer.alloc(PIECE_BYTES);

@@ -1,10 +1,10 @@
-/** What a restore has left, and which command the operator runs next. */
+/** Tells the operator what state a restore left, and which command to run next. */
 import { ELSEWHERE } from "./plan";
 import { APP_JOBS, discardCommand, inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
 export const BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
-/** What to do, in order, before trading resumes on restored data. */
+/** Returns the ordered steps that the operator must take before trading resumes on restored data. */
 export function beforeTrading(environment: string, gvfx: string): string[] {
   return [
     `${APP_JOBS.join(" and ")} stay stopped. ` +
@@ -16,7 +16,7 @@ export function beforeTrading(environment: string, gvfx: string): string[] {
   ];
 }
 
-/** What a restore that ended at a step has left, and the command for it. */
+/** Describes the state left by a restore that failed at the given step, and the commands to recover. */
 export function adviseAfterFailure(
   plan: RestorePlan,
   at: RestoreStep["kind"],
@@ -26,7 +26,8 @@ export function adviseAfterFailure(
   const { request, folder, environment } = plan;
   const again = inPlaceCommand(gvfx, environment, request);
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
-  // A swap broke off before this run: the volumes hold two states, at any step that fails now.
+  // If an earlier run's swap was interrupted, the volumes are inconsistent even when this run fails before its own
+  // swap.
   switch (plan.begun && BEFORE_SWAP.includes(at) ? "swap" : at) {
     case "stop-backups":
     case "stop-jobs":

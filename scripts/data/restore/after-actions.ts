@@ -1,4 +1,4 @@
-/** What may follow a restore in place: back to the data before, the jobs started again, what was kept removed. */
+/** The actions that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
 import { UserError } from "../../command/errors";
 import { claimOrConfirm } from "../../procedure/open-claims";
 import { withLocks, type EndState } from "../../procedure/lock-lifetime";
@@ -32,7 +32,10 @@ function unconfirmed({ env, logError }: ActionContext, confirm: string | undefin
   return true;
 }
 
-/** Runs a script on the data node. @param run that owns it; without one, what only looks */
+/**
+ * Returns the data node's volume root, and a function that runs scripts on that node.
+ * @param run the run that holds the node's lock. Omit it for read-only scripts
+ */
 function onDataNode(
   { env, access }: ActionContext,
   run?: RestoreRun,
@@ -60,7 +63,10 @@ export async function undoAction(context: ActionContext, { confirm, takeOver }: 
   return 0;
 }
 
-/** @param output receives what the node prints about the renamed volumes */
+/**
+ * Builds the procedure that reverts an in-place restore.
+ * @param output receives the node's messages about the renamed volumes
+ */
 function defineUndo(context: ActionContext, takeOver: string | undefined, output: string[]): Procedure {
   const { env, access, now } = context;
   const { run, mutex } = createRun(context, env.dataPlane.node, takeOver);
@@ -111,7 +117,10 @@ function defineUndo(context: ActionContext, takeOver: string | undefined, output
   }
 }
 
-/** Starts again what an undo stopped, where it is known that nothing was renamed. @returns what the state is, and what helps */
+/**
+ * Restarts the jobs that a failed undo stopped, provided that no volume is partly swapped.
+ * @returns whether the jobs were restarted, and advice for the operator
+ */
 async function recoverUndo(
   context: ActionContext,
   run: RestoreRun,
@@ -153,7 +162,7 @@ function defineStart({ env }: ActionContext, jobs: DataJobs, ids: readonly strin
   };
 }
 
-/** Starts the data plane, halts trading, and then starts those of the app's jobs that are stopped. */
+/** Starts the data plane, halts trading, and then starts the app's stopped jobs. */
 export async function startAction(context: ActionContext): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = onDataNode(context);
@@ -175,7 +184,7 @@ export async function startAction(context: ActionContext): Promise<number> {
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
   const ids = [...DATA_JOBS, ...appJobs];
-  // Also for an API that is not registered: after a total loss, the next deploy starts it.
+  // Halt even if the API job is not registered: after a total loss, the next deploy starts it.
   const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: Step = {
@@ -187,7 +196,8 @@ export async function startAction(context: ActionContext): Promise<number> {
     },
   };
   const procedure: Procedure = {
-    // Without the node's mutex, the claim must exclude a running restore, which would stop what this starts.
+    // This action does not take the node's mutex, so the claim must exclude a running restore, which would stop these
+    // jobs again.
     claim: () => claimOrConfirm(context, "restore", RESTORE, false),
     beforeStep: async () => context.changing(),
     steps: [
@@ -198,7 +208,7 @@ export async function startAction(context: ActionContext): Promise<number> {
     endState(failed) {
       if (!failed) return { state: "done" };
       if (stopped.length === 0) return { state: "unchanged" };
-      // A deploy may be what fixes the app, but it starts the API, so the halt must be in place.
+      // The app may need a deploy to recover. A deploy starts the API, so it is allowed only once trading is halted.
       return halts && !halted ? CONSISTENT : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };

@@ -1,4 +1,7 @@
-/** `gvfx data backups`, `gvfx data restore`, `gvfx data fingerprint`: what there is to restore, the restore with its proof, and the counts and hashes to compare it with. */
+/**
+ * `gvfx data backups` lists the recovery points, `gvfx data restore` restores and verifies one, and `gvfx data
+ * fingerprint` prints the live tables' counts and hashes for comparison.
+ */
 import { join } from "node:path";
 import { Command, Option } from "commander";
 import { ProblemError } from "../../../contracts/problem";
@@ -16,20 +19,20 @@ import { restoreAccess, type RestoreAccess } from "./restore-access";
 import { restoreAction, type RestoreOptions } from "./restore-action";
 
 export interface RestoreDependencies extends CommandIo {
-  /** @default the environment's */
+  /** Creates the clients for nodes, secrets and Nomad. @default restoreAccess */
   readonly access?: (connection: Connection) => RestoreAccess;
-  /** Folder for reports, of which each environment has its own below. @default ".gvfx" */
+  /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */
   readonly reports?: string;
 }
 
-/** What every action works with. */
+/** Context passed to every backup and restore action. */
 export interface ActionContext extends CommandContext {
   readonly access: RestoreAccess;
-  /** Says that from here on something changes: an interrupt then is told as what it left. */
+  /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
   readonly changing: () => void;
   /** Continue even if the claims cannot be read. */
   readonly yes?: boolean;
-  /** As commands are typed in this environment. */
+  /** Command prefix that runs the CLI in this environment, for messages. */
   readonly gvfx: string;
   /** Folder for the reports of this environment's restores. */
   readonly reports: string;
@@ -159,7 +162,10 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
 
 type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: readonly string[] };
 
-/** Commander cannot refuse these combinations: `--to <node>` goes with all of them. */
+/**
+ * Parses the flags, and rejects those that conflict with `--to <time>`. Commander cannot do so, because `--to <node>`
+ * is valid with all of them.
+ */
 function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);
   const options = { ...flags, ...splitDestination(to, names) };

@@ -1,23 +1,25 @@
-/** Proof of the database: the restored files are a server that recovers, starts and reads every row. */
+/** Verifies a restored database: Postgres must recover and start on the restored files, and read every row. */
 import { quoted } from "../../../contracts/shell";
 import { findPostgresContainer } from "../../systems/platform-postgres";
 import { RUN_LABEL, script } from "./shell";
 import { CONVEX_SQL, SERVER_SQL, TABLES_SQL } from "./fingerprint-sql";
 import type { ReplayEnd } from "./wal-replay";
 
-/** Recovery replays up to `baseEvery` of WAL, at tens of megabytes a second. */
+/** Startup timeout. Recovery replays up to `baseEvery` of WAL, at tens of megabytes per second. */
 const START_SECONDS = 3_600;
-/** Room for the proof's queries; what the server is given in the cluster is the job's affair. */
+/** Enough for the verification queries. The Nomad job has its own setting. */
 const SHARED_BUFFERS = "64MB";
 
-/** Where the images' Postgres has its data, as the job mounts it. */
+/** Mount path of the data volume in the Postgres container, the same as in the Nomad job. */
 export const POSTGRES_MOUNT = "/var/lib/postgresql/data";
 export const PGDATA = `${POSTGRES_MOUNT}/pgdata`;
 
-/** Nobody outside the container reaches the server, so nobody inside needs a password: the backup's own rules stay as they are. */
+/**
+ * The container has no network, so local connections need no password. The backup's own pg_hba.conf is left unchanged.
+ */
 const HBA = "local all all trust";
 
-/** On the command line, so that none of them stays in the restored folder. */
+/** Server settings for the verification. Passed on the command line, so that none persists in the restored folder. */
 const SETTINGS = [
   "hba_file=/gvfx/pg_hba.conf",
   "listen_addresses=",
@@ -26,12 +28,13 @@ const SETTINGS = [
   "autovacuum=off",
   // The folder is synced once, before it is marked as verified.
   "fsync=off",
-  // All WAL is in pg_wal already. Recovery ends on a new timeline, so new WAL cannot be taken for the old history's.
+  // All WAL is already in pg_wal. Recovery ends on a new timeline, so new WAL cannot be confused with the old
+  // timeline's.
   "restore_command=false",
   "recovery_target_timeline=current",
   "recovery_target_action=promote",
   "wal_recycle=off",
-  // A hot standby needs max_connections and other limits at least as high as the primary ever had them.
+  // A hot standby would need max_connections and other limits to be at least the primary's highest values.
   "hot_standby=off",
 ];
 
@@ -41,7 +44,10 @@ const asked = (sql: string, database: string, container: string): string =>
   `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: $(tail -n 3 "$complaints" | tr '\\n' ' ')"
 ${sql}GVFX_END_OF_SQL`;
 
-/** Asks every database of a running server. @param container a name, or a shell variable with it */
+/**
+ * Returns shell code that runs the fingerprint queries in every database of a running server.
+ * @param container the container's name, or a shell variable that holds it
+ */
 function questions(container: string, convexDatabase: string): string {
   return `complaints=$(mktemp)
 ${asked(SERVER_SQL, "postgres", container)}
@@ -51,14 +57,14 @@ for database in $(docker exec ${container} psql --username=postgres --dbname=pos
 done`;
 }
 
-/** Begins the line that says why Postgres refused the restored files. */
+/** Prefix of the output line that says why Postgres rejected the restored files. */
 export const REFUSED = "refused ";
 
 /**
- * Starts a server on a restored volume, without any network, prints the lines of a fingerprint, and stops it cleanly.
- * What Postgres says against the files is a line of its own: a finding, not a failure of the proof.
- * @param volume folder of the restored volume; its pgdata is changed by the recovery
- * @param end Postgres refuses to start unless its recovery reaches it. @default the end of the base backup's WAL
+ * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
+ * cleanly. If Postgres rejects the files, the script prints a REFUSED_PREFIX line and still exits with 0.
+ * @param volume folder of the restored volume. Recovery modifies its pgdata
+ * @param end recovery target, which Postgres must reach in order to start. @default the end of the base backup's WAL
  */
 export function proveDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
@@ -88,7 +94,7 @@ docker kill --signal INT "$container" >/dev/null
   );
 }
 
-/** Prints the fingerprint of the server that runs on a node's volume: what a restored one is compared with. */
+/** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */
 export function liveDatabaseScript(volume: string, convexDatabase: string): string {
   return script(
     `${findPostgresContainer(volume)}

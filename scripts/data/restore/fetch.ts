@@ -1,4 +1,4 @@
-/** Brings a base backup, and the stream that continues it, into a restore's folder. */
+/** Scripts that fetch a base backup, and the stream of later WAL and objects, into a restore's folder. */
 import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../contracts/backup-stream";
 import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
@@ -8,17 +8,20 @@ import { restic, secretsOf, type Repository } from "./repository";
 import { script } from "./shell";
 import type { Replay } from "./types";
 
-/** Receives the paths of a stream snapshot. */
+/** Returns the folder into which a stream snapshot is extracted. */
 export function replayRoot(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
-/** Receives the stream's folder, from either source. */
+/** Returns the folder that holds the fetched stream, whether it came from a snapshot or from the live folder. */
 export function streamFolder(folder: string): string {
   return `${replayRoot(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
 
-/** Creates the folder. Removes what unfinished restores of the same base backup left, whatever their target time. */
+/**
+ * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
+ * whatever their target time.
+ */
 export function prepareFolder(folder: string): string {
   return `folder=${quoted(folder)}
 for old in ${quoted(folder.replace(/-\d{8}T\d+Z$/, ""))}*; do
@@ -30,24 +33,27 @@ chmod 0755 "$folder" "$folder/volumes"
 echo unfinished >"$folder/${STATE_FILE}"`;
 }
 
-/** A snapshot, or one folder of it. */
+/** A restic snapshot, or one folder in it. */
 export interface SnapshotPart {
   readonly id: string;
-  /** @default everything */
+  /** Folder within the snapshot. @default the whole snapshot */
   readonly path?: string;
 }
 
-/** Writes it to standard output, as a tar archive. */
+/** Returns a script that writes a snapshot to standard output as a tar archive. */
 export function dumpScript(repository: Repository, { id, path = "/" }: SnapshotPart): string {
   return script(`${restic(repository)}\nread_repository dump --archive tar ${id} ${path}`, secretsOf(repository));
 }
 
-/** Unpacks the archive on standard input. Other users see this command line: it holds no secret. */
+/**
+ * Returns a command that extracts a tar archive from standard input. It must hold no secret, because other users can
+ * see command lines.
+ */
 export function unpackCommand(into: string): string {
   return `umask 077; mkdir -p ${quoted(into)} && exec tar -x -f - --numeric-owner -C ${quoted(into)}`;
 }
 
-/** Restores it to a folder on this node, and prints "bytes N" every two seconds. */
+/** Returns a script that restores a snapshot to a local folder, and prints "bytes N" every two seconds. */
 export function restoreScript(repository: Repository, { id, path }: SnapshotPart, into: string): string {
   return script(
     `container=gvfx-restore-restic-$$
@@ -69,12 +75,13 @@ container=`,
 }
 
 /**
- * Writes the live folder of a stream as a tar archive, without the objects after the target time. It changes nothing
- * there, so it works on a full or read-only disk.
+ * Returns a script that writes a stream's live folder as a tar archive, omitting objects newer than the target time. It
+ * only reads that folder, so it works on a full or read-only disk.
  *
- * The receiver keeps writing. The mark is read first, so the WAL that follows reaches it. The open segment is listed
- * before the complete ones, so a rename cannot hide it. gvfx-backup changes `base` before it trims the folder.
- * @param into folder on the same node to unpack it in. @default standard output
+ * The WAL receiver keeps writing meanwhile, so the order matters. The mark (the stream's latest position) is copied
+ * first, so the WAL copied afterwards reaches it. The open segment is listed before the complete ones, so a rename
+ * cannot hide it. `base` is checked before and after, because gvfx-backup changes it before trimming the folder.
+ * @param into folder on the same node in which to extract the archive. @default write it to standard output
  */
 export function liveStreamScript(volumesRoot: string, { stream, base, to }: Replay, into?: string): string {
   const { identity, mark, wal, objects } = STREAM_FILES;

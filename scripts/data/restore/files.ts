@@ -1,4 +1,7 @@
-/** Proof of the files: every one is there with its size and hash, and none is too many, by the manifests that the backup carries. */
+/**
+ * Verifies restored files against the backup's manifests: sizes and hashes must match, and no file may be missing or
+ * extra.
+ */
 import { quoted } from "../../../contracts/shell";
 import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
@@ -6,7 +9,7 @@ import { inventoryLineSchema, RUN_FOLDER, type BackupManifest, type InventoryLin
 import { ProblemError } from "../../../contracts/problem";
 import { script } from "./shell";
 
-/** A file as it lies on the node's disk. */
+/** Path, size and hash of a file on the node's disk. */
 export interface FoundFile {
   readonly path: string;
   readonly size: number;
@@ -15,26 +18,29 @@ export interface FoundFile {
 
 export interface FoundFiles {
   readonly files: readonly FoundFile[];
-  /** What is neither file nor folder. */
+  /** Paths of entries that are neither regular files nor folders. */
   readonly others: readonly string[];
 }
 
 const ALGORITHMS = ["sha224", "sha256", "sha384", "sha512"] as const;
 export type Algorithm = (typeof ALGORITHMS)[number];
 
-/** Where the contents of a run lie below a restored folder. */
+/** Returns the folder, within a restore's folder, that holds the base backup's extracted contents. */
 export function runFolder(folder: string): string {
   return `${folder}/raw${RUN_FOLDER}`;
 }
 
-/** Prints a file as it is. */
+/** Returns a script that prints a file of the backup, and fails if the file is missing. */
 export function readScript(path: string): string {
   return script(
     `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
   );
 }
 
-/** Prints "file<TAB>size<TAB>hash<TAB>path" of every file below a folder. A folder that is not there has none. */
+/**
+ * Returns a script that prints "file<TAB>size<TAB>hash<TAB>path" for every file under a folder. A missing folder counts
+ * as empty.
+ */
 export function hashScript(folder: string, algorithm: Algorithm = "sha256"): string {
   return script(
     `[ -d ${quoted(folder)} ] || return 0
@@ -75,7 +81,10 @@ const postgresManifestSchema = z.object({
   "System-Identifier": z.union([z.number(), z.string()]).optional(),
 });
 
-/** The algorithm of a backup_manifest. @throws Error when it is none that this proof can compute */
+/**
+ * Returns the checksum algorithm of a backup_manifest.
+ * @throws Error unless all files use the same supported algorithm
+ */
 export function manifestAlgorithm(text: string): Algorithm {
   const named = [
     ...new Set(postgresManifest(text).Files.map((file) => file["Checksum-Algorithm"]?.toLowerCase() ?? "none")),
@@ -101,12 +110,13 @@ function postgresManifest(text: string): z.infer<typeof postgresManifestSchema> 
   }
 }
 
-/** What pg_verifybackup leaves out too: WAL is proven by recovery, the others are written after the manifest. */
+/** Files that pg_verifybackup skips too. Recovery verifies the WAL, and the others are written after the manifest. */
 const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.conf$/, /^(recovery|standby)\.signal$/];
 
 /**
- * Everything in which Postgres' files differ from backup_manifest, and that from the backup's own manifest.
- * @param text of backup_manifest, to the byte
+ * Lists the differences between the restored Postgres files and backup_manifest, and between backup_manifest and the
+ * platform's manifest.
+ * @param text exact content of backup_manifest
  */
 export function postgresProblems(
   text: string,
@@ -155,14 +165,14 @@ export function postgresProblems(
   return problems;
 }
 
-/** What the backup copied of the object store. */
+/** The list of objects that the backup copied from the object store (objects.jsonl). */
 export interface Inventory {
   readonly lines: readonly InventoryLine[];
-  /** SHA-256 over a bucket's lines, by bucket. */
+  /** SHA-256 of each bucket's inventory lines, by bucket. */
   readonly digests: ReadonlyMap<string, string>;
 }
 
-/** @throws Error that names the line which is none of an inventory */
+/** Parses objects.jsonl. @throws Error that names the first invalid line */
 export function parseInventory(lines: readonly string[]): Inventory {
   const hashes = new Map<string, Hash>();
   const parsed = lines
@@ -182,7 +192,7 @@ export function parseInventory(lines: readonly string[]): Inventory {
   return { lines: parsed, digests: new Map([...hashes].map(([bucket, hash]) => [bucket, hash.digest("hex")])) };
 }
 
-/** In what the inventory is not the one that the manifest was written for. */
+/** Lists the buckets whose inventory does not match the counts and digest in the backup's manifest. */
 export function inventoryProblems({ lines, digests }: Inventory, buckets: BackupManifest["objects"]): string[] {
   return [...new Set([...Object.keys(buckets), ...digests.keys()])].flatMap((bucket) => {
     const told = buckets[bucket] ?? { objects: 0, bytes: 0, digest: EMPTY };
@@ -198,10 +208,13 @@ export function inventoryProblems({ lines, digests }: Inventory, buckets: Backup
   });
 }
 
-/** Of no line. */
+/** SHA-256 of empty input, which is the digest of an empty bucket. */
 const EMPTY = createHash("sha256").digest("hex");
 
-/** Everything in which the objects differ from the inventory. @param where for sentences, for example "objects" */
+/**
+ * Lists the differences between the restored objects and the inventory.
+ * @param where path prefix for messages, for example "objects"
+ */
 export function objectProblems(inventory: readonly InventoryLine[], found: FoundFiles, where: string): string[] {
   const problems: string[] = [];
   const left = new Map(inventory.map((line) => [`${line.bucket}/${line.key}`, line]));

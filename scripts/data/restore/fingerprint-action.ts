@@ -1,4 +1,4 @@
-/** Counts and hashes of the server that runs. */
+/** `gvfx data fingerprint`: prints the row count and hash of every table in the live Postgres. */
 import { hostVolume } from "../../../contracts/volumes";
 import { JOBS } from "../../../contracts/services";
 import { convexDatabase } from "../../../constructs/jobs/postgres";

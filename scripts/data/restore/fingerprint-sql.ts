@@ -1,33 +1,38 @@
 /**
- * Counts and content hashes of a whole Postgres, by SQL: every table of every
- * database, and Convex's tables by their documents. A hash is made of the sum
- * over all rows of each row's MD5, so the order of rows does not count; a
- * row that is changed, lost or doubled changes it.
+ * SQL that computes a fingerprint: the row count and content hash of every Postgres table and every Convex table. A
+ * hash is derived from the sum of the rows' MD5s, so it ignores row order but detects a changed, lost or duplicated
+ * row.
  *
- * Two layouts of Convex are known. The backend keeps every revision of every
- * document in `documents` (get-convex/convex-backend, crates/postgres): the newest
- * is the document, unless it is a deletion. The lab's double keeps one relation per table.
+ * Two Convex storage layouts are supported. The real backend stores every revision of every document in `documents`
+ * (get-convex/convex-backend, crates/postgres), and the newest revision counts unless it is a deletion. The lab's test
+ * double uses one relation per table.
  */
 import { CONVEX_BUCKETS } from "../../../contracts/services";
 
 const { S3_STORAGE_FILES_BUCKET: FILES, S3_STORAGE_MODULES_BUCKET: MODULES } = CONVEX_BUCKETS;
 
-/** Makes the text of a value independent of the server's settings. */
+/** Session settings that make the text form of values independent of the server's configuration. */
 const SETTINGS = `\\set ON_ERROR_STOP on
 set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; set intervalstyle = 'iso_8601'; set bytea_output = 'hex'; set extra_float_digits = 1; set jit = off;
 `;
 
-/** Count, and hash of gvfx_md5, a row's MD5. That is a function in FROM: a subquery's column would be computed twice. */
+/**
+ * SQL for the row count and the hash over gvfx_md5, each row's MD5. gvfx_md5 is a function call in FROM, because a
+ * subquery's column would be computed twice.
+ */
 const SUMS =
   `'rows', count(*), 'hash', md5(concat(count(*), ` +
   `':', coalesce(sum(('x' || left(gvfx_md5, 16))::bit(64)::bigint::numeric), 0), ` +
   `':', coalesce(sum(('x' || right(gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))`;
 
-/** Asked of the database "postgres". */
+/** Returns the server's version, system identifier and databases. Runs in the "postgres" database. */
 export const SERVER_SQL = `${SETTINGS}select json_build_object('kind', 'server', 'version', current_setting('server_version'), 'systemIdentifier', (select system_identifier::text from pg_control_system()), 'databases', (select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate));
 `;
 
-/** Asked of every database. The function is a temporary one: it goes with the connection. */
+/**
+ * Returns each table's row count and hash. Runs in every database, through a temporary function that is dropped on
+ * disconnect.
+ */
 export const TABLES_SQL = `${SETTINGS}create function pg_temp.gvfx_tables() returns setof json language plpgsql as $function$
 declare relation record;
 begin
@@ -40,14 +45,14 @@ end $function$;
 select pg_temp.gvfx_tables();
 `;
 
-/** Schema of a relation that has these columns; null when there is none. */
+/** Returns a subquery for the schema that contains a relation with these columns. It yields null if there is none. */
 const schemaOf = (relation: string, columns: readonly string[]): string =>
   `(select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.relname = '${relation}' and c.relkind = 'r' and n.nspname !~ '^pg_' and (select count(*) from pg_attribute a where a.attrelid = c.oid and a.attname in (${columns.map((column) => `'${column}'`).join(", ")})) = ${columns.length} limit 1)`;
 
 /**
- * Asked of Convex's database: its layout, count and hash of each of Convex's tables, and every row that names an object. Of the
- * backend's own tables, what names objects are the stored files, the packages of functions, and their external dependencies; exports
- * and search segments are made again from the rows, and are left out.
+ * Returns Convex's storage layout, each Convex table's count and hash, and every row that references an object. Runs in
+ * Convex's database. References cover stored files, function packages and their external dependencies. Exports and
+ * search segments are omitted, because they are regenerated from the rows.
  */
 export const CONVEX_SQL = `${SETTINGS}create function pg_temp.gvfx_convex() returns setof json language plpgsql as $function$
 declare

@@ -1,4 +1,4 @@
-/** Reads the answers of a fingerprint's SQL, and finds what does not match the stored objects. */
+/** Parses the output of the fingerprint SQL, and compares it with the backup's manifest and objects. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
@@ -7,29 +7,29 @@ export interface TableFingerprint {
   /** "database.schema.table", or the name of a table of Convex. */
   readonly name: string;
   readonly rows: number;
-  /** 32 hex digits over all rows; their order does not count. */
+  /** Order-independent hash of all rows, as 32 hex digits. */
   readonly hash: string;
 }
 
-/** A row that names an object. */
+/** A Convex row's reference to an object in the object store. */
 export interface ObjectReference {
   readonly table: string;
   readonly id: string;
   readonly bucket: string;
-  /** The end of the object's key: the instance's prefix comes before it. */
+  /** The object's key, without the Convex instance's prefix. */
   readonly key: string;
-  /** Undefined where the row says nothing of the contents. */
+  /** Expected hash of the object, or undefined if the row records none. */
   readonly sha256: string | undefined;
   readonly size: number | undefined;
 }
 
 export interface Fingerprint {
-  /** Of the server, as it says it. */
+  /** The Postgres server's `server_version`. */
   readonly version: string;
   readonly systemIdentifier: string;
   readonly databases: readonly string[];
   readonly tables: readonly TableFingerprint[];
-  /** Undefined when the database of Convex is not there. */
+  /** Convex's storage layout, or undefined if Convex's database does not exist. */
   readonly layout: "double" | "backend" | "unknown" | undefined;
   readonly convex: readonly TableFingerprint[];
   readonly references: readonly ObjectReference[];
@@ -59,7 +59,7 @@ const lineSchema = z.discriminatedUnion("kind", [
 ]);
 type Line = z.infer<typeof lineSchema>;
 
-/** @throws Error when the lines are not what the SQL prints */
+/** Parses the JSON lines that the fingerprint SQL prints. @throws Error if the output is malformed */
 export function parseFingerprint(lines: readonly string[]): Fingerprint {
   const parsed = lines
     .filter((line) => line !== "")
@@ -92,17 +92,22 @@ export function parseFingerprint(lines: readonly string[]): Fingerprint {
   };
 }
 
-/** Convex writes bytes as base64, and the double's rows hold hex or base64 as they were imported. */
+/**
+ * Normalizes a SHA-256 to hex. The Convex backend stores base64; the lab's double stores hex or base64, as imported.
+ */
 function hexOf(hash: string): string {
   return /^[0-9a-f]{64}$/.test(hash) ? hash : Buffer.from(hash, "base64").toString("hex");
 }
 
-/** An int64 is digits (with a dot when it was imported as a float), or base64 of eight bytes, the lowest first. */
+/**
+ * Parses an int64 given as digits (with a decimal point if imported as a float), or as eight little-endian bytes in
+ * base64.
+ */
 function sizeOf(size: string): number {
   return /^\d+(\.0+)?$/.test(size) ? Number(size) : Number(Buffer.from(size, "base64").readBigInt64LE());
 }
 
-/** Objects that a row names, and that are missing or have another size or hash. */
+/** Lists the references whose object is missing, or has a different size or hash. */
 export function danglingReferences(
   references: readonly ObjectReference[],
   inventory: readonly InventoryLine[],
@@ -132,7 +137,10 @@ export function danglingReferences(
   });
 }
 
-/** How the server on the restored files differs from the one that was backed up. */
+/**
+ * Lists how the restored server differs from the backed-up one: system identifier, major version, or missing Convex
+ * tables.
+ */
 export function serverProblems(
   found: Fingerprint,
   { postgres }: Pick<BackupManifest, "postgres">,

@@ -1,4 +1,7 @@
-/** Halts trading before an API starts on restored data, whose kill switch and orders are those of the recovery point. */
+/**
+ * Halts trading before the API starts on restored data, because the kill switch and orders have reverted to the
+ * recovery point.
+ */
 import { Duration } from "../../../contracts/units";
 import { UserError } from "../../command/errors";
 import type { Connection } from "../../systems/connection";
@@ -8,7 +11,10 @@ import { judgeGateways, type TradingState } from "../../trading/state";
 
 const REASON = "restored from a backup; reconcile with the exchange";
 
-/** No API runs, so a "placed" trade in the restored data is not in flight. */
+/**
+ * Halts trading without waiting for orders. No API is running, so a "placed" trade in the restored data is not in
+ * flight.
+ */
 export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingState> {
   const access = { ...tradingAccess(connection), listDatabases: () => [restoredDatabase(connection)] };
   const options = { wait: Duration.seconds(0), say: () => undefined };
@@ -16,8 +22,9 @@ export function haltRestoredApp(connection: Connection, now: Date): Promise<Trad
 }
 
 /**
- * @param withoutGateways the operator accepts the kill switch alone, as when Consul is down
- * @throws UserError unless both layers are set
+ * Checks that trading is halted by both the kill switch and the gateways.
+ * @param withoutGateways accept the kill switch alone, for example when Consul is down
+ * @throws UserError if the halt is incomplete
  */
 export function requireHalted(state: TradingState, withoutGateways: boolean, gvfx: string): void {
   const open = state.killSwitches.find(({ state: value }) => value !== "on" && value !== "unused");

@@ -1,4 +1,4 @@
-/** Asks the nodes and, where it is needed, Nomad, before a restore is planned. */
+/** Collects facts from the nodes and, if needed, from Nomad before a restore is planned. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
@@ -8,13 +8,16 @@ import { DATA_JOBS } from "./jobs";
 import { inspectScript, parseNodeFacts } from "./node-facts";
 import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "./types";
 
-/** How a Nomad server passes on that a question to its leader came to nothing. What the leader itself refuses is in other words. */
+/** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
 const LEADER_GONE = /^rpc error(?!.*(?:permission denied|acl token))/is;
-/** So often and so far apart: an election takes a few seconds, and begins when the last leader is missed. */
+/**
+ * Attempts while Nomad has no leader. An election takes a few seconds, and starts only once the leader's loss is
+ * detected.
+ */
 const ELECTION_TRIES = 10;
 const ELECTION_LOOK = Duration.seconds(2);
 
-/** Every app node, as far as it answers. */
+/** Inspects every app node over SSH. A node whose inspection fails is returned as unreachable. */
 export function inspectNodes(
   env: Environment,
   access: RestoreAccess,
@@ -40,10 +43,10 @@ export function inspectNodes(
 }
 
 /**
- * What Nomad says of the data plane's jobs, or why it says nothing. Right after the loss of a node its servers turn to a
- * leader that is gone, until they have elected another: so long they are asked again.
- * @param signal ends the asking, with an AbortError
- * @param every between two questions. @default 2 s
+ * Returns the state of the data-plane and app jobs in Nomad, or the reason why it is unknown. Retries during a leader
+ * election: just after a node is lost, the servers still forward requests to the lost leader.
+ * @param signal aborts the retries with an AbortError
+ * @param every delay between attempts. @default 2 s
  */
 export async function inspectJobs(
   access: Pick<RestoreAccess, "jobs">,

@@ -1,4 +1,4 @@
-/** The data plane's jobs: stopped for as long as their volumes change places, and started again as they were. */
+/** Stops the Nomad jobs while a restore swaps their volumes, and restarts them with their registered specifications. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
@@ -14,25 +14,28 @@ import { LONGEST_CALL } from "../../../contracts/http";
 import { APP_JOBS, type JobFacts } from "./types";
 import type { Allocation } from "../../systems/nomad/schemas";
 
-/** Those that use the restored volumes, or what is in them. */
+/** The data-plane jobs, which use the restored volumes directly or indirectly. */
 export const DATA_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
-/** Beyond the time in which a job is killed, or becomes healthy. */
+/** Margin added to a job's kill timeout or health deadline. */
 const ROOM = Duration.seconds(60);
 
-/** At most so long a job takes to stop: what it may take to end by itself, and room. */
+/** Returns the maximum time that a job takes to stop: its kill timeout plus a margin. */
 export function stopTime(env: Pick<Environment, "dataPlane" | "lease">, id: string): Duration {
   const kill =
     id === JOBS.worker ? workerKillTimeout(env.lease) : id === JOBS.api ? LONGEST_CALL : env.dataPlane.killTimeout;
   return kill.plus(ROOM);
 }
 
-/** At most so long a job takes to become healthy. */
+/** Returns the maximum time that a job takes to become healthy. */
 export function startTime(env: Pick<Environment, "rollout">): Duration {
   return statefulDeadline(env).plus(ROOM);
 }
 
-/** Upper bound of a restore's downtime: it stops a backup and these jobs, and starts the data plane. */
+/**
+ * Returns an upper bound on a restore's downtime: the time to stop a running backup and the given jobs, and to start
+ * the data plane.
+ */
 export function downtimeOf(env: Environment, stopped: readonly string[]): Duration {
   return [...[JOBS.backup, ...stopped].map((id) => stopTime(env, id)), ...DATA_JOBS.map(() => startTime(env))].reduce(
     (sum, time) => sum.plus(time),
@@ -41,15 +44,18 @@ export function downtimeOf(env: Environment, stopped: readonly string[]): Durati
 
 const POLL = Duration.ms(500);
 
-/** An idle API ends within this time. */
+/** Time that the API gets to exit before it is killed, when the data node is lost. Enough for an idle API. */
 const LOST_DRAIN = Duration.seconds(3);
 
-/** In the order of their start. Jobs of one tier do not depend on each other. */
+/** Groups of jobs in start order. Jobs in the same tier do not depend on each other. */
 const TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
 
 type Timings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
 
-/** Stops the writers first. @param lostNode the former data node, if it is down */
+/**
+ * Stops jobs in reverse start order, so that writers stop first.
+ * @param lostNode the former data node, if it is down
+ */
 export function stopInTiers(jobs: DataJobs, env: Timings, ids: readonly string[], lostNode?: string): Promise<void> {
   return runTiers([...TIERS].reverse(), ids, (id) => jobs.stop(id, stopTime(env, id), lostNode));
 }
@@ -66,23 +72,26 @@ async function runTiers(
   for (const tier of tiers) await settleAll(ids.filter((id) => tier.includes(id)).map(change));
 }
 
-/** Nomad, as far as a restore needs it. */
+/** The Nomad job operations that a restore needs. */
 export interface DataJobs {
   facts(): Promise<readonly JobFacts[]>;
   /**
-   * Stops a job and waits until none of its allocations is left.
-   * @param lostNode the former data node, if it is down. Its allocations are not waited for, and the API is not drained:
-   * calls that wait for the lost database would hold it for up to 20 minutes
-   * @throws Error when one is left at the end of the time
+   * Stops a job and waits until all its allocations have ended.
+   * @param lostNode the former data node, if it is down. Its allocations are not waited for, and the API is not
+   * drained: calls that wait for the lost database would delay it by up to 20 minutes
+   * @throws Error if an allocation is still running after `within`
    */
   stop(id: string, within: Duration, lostNode?: string): Promise<void>;
-  /** Starts a job that was stopped, as it is registered, and waits until it is healthy. @throws Error when it is not */
+  /**
+   * Restarts a stopped job with its registered specification, and waits until it is healthy.
+   * @throws Error on timeout
+   */
   start(id: string, within: Duration): Promise<void>;
-  /** Stops the runs of the backup that are under way, and waits until they read no more data. @returns their ids */
+  /** Stops the backup runs in progress, and waits until they no longer read data. @returns their job ids */
   stopBackups(within: Duration): Promise<readonly string[]>;
 }
 
-/** The node that a job's constraints pin it to. */
+/** Returns the node to which a job's constraints pin it, if any. */
 export function pinnedNode(job: RegisteredJob): string | undefined {
   const constraints = z
     .array(z.object({ LTarget: z.string().nullish(), RTarget: z.string().nullish(), Operand: z.string().nullish() }))
@@ -130,7 +139,7 @@ export class NomadDataJobs implements DataJobs {
         ({ length }) => length === 0,
         { ms: LOST_DRAIN.milliseconds, everyMs: POLL.milliseconds },
       );
-      // It fails for an allocation that has just ended. The wait below reports one that has not.
+      // Signalling fails for an allocation that has just ended. The wait below reports any that is still running.
       await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
     }
     await this.awaitStop(id, within, isLeft);
@@ -199,20 +208,29 @@ export class NomadDataJobs implements DataJobs {
   }
 }
 
-/** One on a node that is gone for Nomad is told to stop when the node returns; there is no more to wait for. */
+/**
+ * Returns whether an allocation has ended. One on a disconnected node counts as ended if Nomad will stop it when the
+ * node returns.
+ */
 function hasEnded({ ClientStatus, DesiredStatus }: Allocation): boolean {
   return (
     ["complete", "failed", "lost"].includes(ClientStatus) || (ClientStatus === "unknown" && DesiredStatus === "stop")
   );
 }
 
-/** With Vault, a stopped run's last task waits a minute for a workload identity that Nomad no longer issues. It reads no data. */
+/**
+ * Returns whether only a backup's "report" task is left, which reads no data. With Vault, that task of a stopped run
+ * waits a minute for a workload identity that Nomad no longer issues.
+ */
 function isOnlyReporting({ TaskStates }: Allocation): boolean {
   const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report");
   return others.length > 0 && others.every(([, { State }]) => State === "dead");
 }
 
-/** By its deployment where the job has them; otherwise every task runs, or has ended well. */
+/**
+ * Returns whether an allocation is healthy: by its deployment status if the job uses deployments, otherwise if no task
+ * is pending or failed.
+ */
 function isHealthy(
   { ClientStatus, DesiredStatus, DeploymentStatus, TaskStates }: Allocation,
   deploys: boolean,

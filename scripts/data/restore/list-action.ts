@@ -7,7 +7,7 @@ import { formatRange, recoverableRanges } from "./ranges";
 import { age, formatPoints } from "./text";
 import { recoveryTime } from "./types";
 
-/** One screen. */
+/** Number of backups listed without `--all`, chosen to fit one terminal screen. */
 const SHOWN = 12;
 
 export async function listAction(
@@ -24,7 +24,7 @@ export async function listAction(
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
   const newest = newestPoint(backups);
-  // A base backup alone holds less than its snapshot's time says.
+  // Without a stream, the recovery point is the start of the base backup, which is earlier than its snapshot's time.
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;

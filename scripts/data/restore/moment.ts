@@ -3,29 +3,34 @@ import { ProblemError } from "../../../contracts/problem";
 
 const TIME =
   /^(?<date>\d{4}-\d\d-\d\d)(?:(?:T|\s+)(?<minute>\d\d:\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?\s*(?<zone>.*))?$/i;
-/** "Z", "UTC", "+00", "+0700", "-03:30", and Go's "+0000 UTC". "UTC+7" is not among them: POSIX and Postgres read it as west. */
+/**
+ * Matches a time zone: "Z", "UTC", "+00", "+0700", "-03:30", or Go's "+0000 UTC". "UTC+7" is rejected, because POSIX
+ * and Postgres read it as west of UTC.
+ */
 const ZONE = /^(?:Z|UTC|GMT|[+-]00:?00 UTC|(?<sign>[+-])(?<hours>0\d|1[0-4])(?::?(?<minutes>[0-5]\d))?)$/i;
 const EXAMPLES = '"2026-11-26T03:00:00Z" or "2026-11-26 10:00:00+07:00"';
 
-/** A time as it was written. Digits beyond the millisecond are dropped, so it never moves later. */
+/**
+ * The parts of a time as the operator typed it. Sub-millisecond digits are truncated, so the time is never rounded up.
+ */
 interface WrittenTime {
   /** ISO 8601 without a zone. */
   readonly wallClock: string;
   readonly hasTimeOfDay: boolean;
-  /** Whatever follows the time of day. */
+  /** The text after the time of day, not yet validated as a time zone. */
   readonly zone: string;
 }
 
-/** @returns undefined for text of another form, and for a date or time that does not exist */
+/** Splits a typed time into its parts. Returns undefined for an unknown format or a nonexistent date or time. */
 function readTime(text: string): WrittenTime | undefined {
   const { date, minute, second = "00", fraction = "", zone = "" } = TIME.exec(text.trim())?.groups ?? {};
   const wallClock = `${date}T${minute ?? "00:00"}:${second}.${fraction.padEnd(3, "0").slice(0, 3)}`;
-  // Date turns February 30 into March 2.
+  // Reject dates that roll over: Date turns February 30 into March 2.
   if (new Date(`${wallClock}Z`).toJSON() !== `${wallClock}Z`) return undefined;
   return { wallClock, hasTimeOfDay: minute !== undefined, zone };
 }
 
-/** @returns undefined without an unambiguous zone */
+/** Converts a typed time to a Date. Returns undefined if its time zone is missing or ambiguous. */
 function toInstant({ wallClock, zone }: WrittenTime): Date | undefined {
   const match = ZONE.exec(zone);
   if (!match) return undefined;
@@ -87,15 +92,16 @@ export function parseMoment(text: string, now: Date): Date {
   return requirePast(moment, now);
 }
 
-/** What `--to` was given, before either value is validated. */
+/** The target node and target time given with `--to`, not yet validated. */
 export interface Destination {
   readonly to?: string;
   readonly toTime?: string;
 }
 
 /**
- * Sorts the values of `--to`. One that is not a node's name and begins with a digit is meant as a time.
- * @throws ProblemError for a value that is neither, and for two different values of one kind
+ * Splits the values of `--to` into a node and a time. A value that is not a node's name and starts with a digit is a
+ * time.
+ * @throws ProblemError for a value that is neither, and for two different nodes or times
  */
 export function splitDestination(values: readonly string[], nodes: readonly string[]): Destination {
   const distinct = [...new Set(values)];

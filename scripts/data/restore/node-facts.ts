@@ -1,4 +1,4 @@
-/** What a node says of itself before anything is restored: a script that only looks, and the reading of its answer. */
+/** The read-only script that inspects a node before a restore, and the parser for its output. */
 import { quoted } from "../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
@@ -8,37 +8,43 @@ import { parseRecord, PRINT_RECORD } from "./record";
 import { CONTAINER_LABEL, script } from "./shell";
 import { RESTORE_PREFIX, RESTORED_VOLUMES, type NodeFacts, type RestoredFolder, type VolumeFacts } from "./types";
 
-/** What the scripts of a restore use on a node, beside what every POSIX system has. */
+/** Programs that the restore scripts need on a node, in addition to the basic POSIX utilities. */
 const PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
 
-/** File in a restored folder that says whose it is and how far it came. */
+/** File that marks a folder as created by a restore, and holds its state: "unfinished" or "proven". */
 export const STATE_FILE = "gvfx-restore";
-/** Between the name of a volume and the moment of the restore that put another in its place. */
+/** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
 export const ASIDE = ".before-restore-";
-/** Likewise, of data that `--undo` took out again. */
+/** Infix in the name of the data that `--undo` replaced: `<volume>.undone-<timestamp>`. */
 export const UNDONE = ".undone-";
-/** File in a restored folder with the moment of its swap, from before the first rename until after the last one. */
+/**
+ * File in a restore's folder that holds the swap's timestamp. It exists from before the first rename until after the
+ * last.
+ */
 export const STAMP_FILE = "stamp";
-/** File below a node's volumesRoot that is there while an undo is under way. */
+/** Marker file in a node's volumesRoot that exists while an undo is in progress. */
 export const UNDO_FILE = ".gvfx-restore-undo";
 
-/** Prints "begun FOLDER" for a swap that is not at its end, and "undoing" for an undo; wants $root. */
+/**
+ * Shell code that prints "begun FOLDER" for each unfinished swap, and "undoing" for an unfinished undo. Requires $root.
+ */
 export const HALF_DONE = `for half in "$root"/${RESTORE_PREFIX}*/${STAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
 [ ! -e "$root/${UNDO_FILE}" ] || echo undoing`;
 
-/** Asks only what is half done, which takes no time. */
+/** Returns a quick script that reports only unfinished swaps and undos. */
 export function halfDoneScript(volumesRoot: string): string {
   return script(`root=${quoted(volumesRoot)}\n${HALF_DONE}`);
 }
 
-/** Folder of the repository on a node. */
+/** Returns the path of the restic repository on a node. */
 export function repositoryFolder(volumesRoot: string): string {
   return `${volumesRoot}/${hostVolume(JOBS.backup)}${LOCAL_REPOSITORY.slice(BACKUP_MOUNT.length)}`;
 }
 
 /**
- * Who has a volume open: containers by their mounts, and processes whose mount table shows the folder. A bind mount is
- * shown there by its device and its path within that file system, wherever it is mounted.
+ * Defines the shell function users_of(), which lists the containers and processes that mount a volume. Processes are
+ * found through mountinfo, which identifies a bind mount by its device and its path in that file system, regardless of
+ * the mount point.
  */
 export const USERS_OF_VOLUME = `users_of() {
   docker ps --filter "volume=$1" --format 'container {{.Names}}' 2>/dev/null || true
@@ -50,7 +56,10 @@ export const USERS_OF_VOLUME = `users_of() {
   grep -lF " $device $(printf '%s/%s' "\${within%/}" "\${1#"\${at%/}"/}") " /proc/[0-9]*/mountinfo 2>/dev/null | sed 's|^/proc/\\([0-9]*\\)/.*|process \\1|' || true
 }`;
 
-/** @param images that a restore uses, by reference */
+/**
+ * Returns the script that prints a node's facts for parseNodeFacts.
+ * @param images references of the images that a restore needs
+ */
 export function inspectScript(volumesRoot: string, images: readonly string[]): string {
   return script(`root=${quoted(volumesRoot)}
 for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "missing $program"; done
@@ -82,7 +91,7 @@ for who in "$owner"/*; do [ ! -f "$who" ] || docker ps --all --filter "label=${C
 docker ps --all --filter label=${CONTAINER_LABEL} --format 'restoring {{.Names}}' 2>/dev/null || true`);
 }
 
-/** @throws Error when the answer is not what the script prints */
+/** Parses the output of inspectScript. @throws Error if the output is malformed */
 export function parseNodeFacts(name: string, volumesRoot: string, lines: readonly string[]): NodeFacts {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
@@ -108,7 +117,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
         usedBy,
       };
     }),
-    // What is not ours has no state file: nothing is done with it.
+    // Ignore folders without a state file: no restore created them.
     restored: values("restored").flatMap((line): RestoredFolder[] => {
       const [state, path] = line.split(" ");
       if (state !== "unfinished" && state !== "proven") return [];

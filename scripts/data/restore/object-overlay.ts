@@ -1,4 +1,4 @@
-/** Lays a stream's object versions over the objects of its base backup. */
+/** Applies the object versions in a backup stream on top of the base backup's objects. */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
@@ -9,11 +9,11 @@ import { VerificationFailed } from "./operations";
 import { script } from "./shell";
 
 export interface ObjectVersion extends MirroredObject {
-  /** Of the file with its content. */
+  /** Name of the file that holds this version's content. */
   readonly name: string;
 }
 
-/** Prints each line of each version's description as "./NAME.json:LINE". */
+/** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
 export function listVersionsScript(objects: string): string {
   return script(`[ -d ${quoted(objects)} ] || return 0
 cd ${quoted(objects)}
@@ -21,10 +21,10 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
 
 /**
- * The newest version of each object up to a time.
- * @param lines of listVersionsScript
- * @param found the files in the same folder
- * @throws VerificationFailed when one of them is missing or damaged
+ * Selects the newest version of each object at or before `to`.
+ * @param lines output of listVersionsScript
+ * @param found the hashed files in the same folder
+ * @throws VerificationFailed if a version is missing or damaged
  */
 export function chooseVersions(lines: readonly string[], found: FoundFiles, to: Date): ObjectVersion[] {
   const texts = new Map<string, string>();
@@ -54,7 +54,7 @@ export function chooseVersions(lines: readonly string[], found: FoundFiles, to: 
   return [...newest.values()];
 }
 
-/** Moves the versions from the stream's objects to their keys. */
+/** Returns a script that moves each object version from the stream's folder to its bucket and key. */
 export function overlayScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
   const folders = new Set(versions.map((version) => posix.dirname(`${into}/${pathOf(version)}`)));
   return script(
@@ -77,7 +77,7 @@ export function overlayInventory(base: readonly InventoryLine[], versions: reado
   return [...new Map([...base, ...lines].map((line) => [pathOf(line), line])).values()];
 }
 
-/** Counts and digest of an inventory by bucket, as a manifest has them. */
+/** Computes each bucket's counts and digest from an inventory, in the manifest's format. */
 export function summarizeBuckets(
   inventory: readonly InventoryLine[],
   base: BackupManifest["objects"],
@@ -97,7 +97,10 @@ export function summarizeBuckets(
   );
 }
 
-/** @returns undefined unless it describes an object whose path stays inside its bucket's folder */
+/**
+ * Parses an object version's metadata. Returns undefined if it is invalid, or its path would escape the bucket's
+ * folder.
+ */
 function parseVersion(name: string, text: string): ObjectVersion | undefined {
   try {
     const version = mirroredObjectSchema.parse(JSON.parse(text));

@@ -1,29 +1,37 @@
-/** Objects go into the object store by its own protocol, and are read back from it: its files are nobody else's. */
+/**
+ * Loads restored objects into MinIO and reads them back through the S3 API, because MinIO's on-disk format is private.
+ */
 import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
 import { envFile, RUN_LABEL, script } from "./shell";
 
-/** MinIO makes its folder and answers within seconds; a minute is a machine in trouble. */
+/** Startup timeout. MinIO normally responds within seconds, so a minute indicates an unhealthy machine. */
 const START_SECONDS = 60;
 
 export interface ObjectLoad {
   readonly serverImage: string;
   readonly clientImage: string;
-  /** Folder with one folder a bucket. */
+  /** Source folder, with one subfolder per bucket. */
   readonly from: string;
-  /** Folder of the new volume; made. */
+  /** Folder of the new MinIO volume. The script creates it. */
   readonly volume: string;
-  /** Folder into which all objects are read back; made. */
+  /** Folder into which all objects are downloaded for verification. The script creates it. */
   readonly readBack: string;
   readonly buckets: readonly string[];
-  /** MinIO's administrator, from the secret store: the job starts it on this volume with the same. */
+  /**
+   * MinIO's root user, from the secret store. The Nomad job later starts MinIO on this volume with the same
+   * credentials.
+   */
   readonly rootUser: string;
   readonly rootPassword: string;
 }
 
 const SERVE = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9000 /data`;
 
-/** What runs in the client's container. Keys come by its environment, and go on by standard input. */
+/**
+ * Script for the MinIO client's container. Credentials arrive as environment variables, and reach `mc` through standard
+ * input.
+ */
 const LOAD = `set -eu
 tries=0
 until printf '%s\\n%s\\n' "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" | mc --quiet alias set gvfx http://127.0.0.1:9000 --api S3v4 >/dev/null 2>&1; do
@@ -40,7 +48,10 @@ for bucket in $BUCKETS; do
 done
 `;
 
-/** Starts MinIO on a new volume, without a way out, and loads every bucket; prints "loaded BUCKET". */
+/**
+ * Returns a script that starts MinIO on a new volume without a network, loads every bucket, and prints "loaded BUCKET"
+ * for each.
+ */
 export function loadObjectsScript({
   serverImage,
   clientImage,

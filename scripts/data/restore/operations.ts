@@ -1,12 +1,15 @@
-/** What a restore does to the world, and what each proof found. Tests have a world of their own. */
+/**
+ * The interface for a restore's side effects, which tests replace with a double, and the results of its verification
+ * steps.
+ */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import type { Fingerprint } from "./fingerprint";
 import type { RestoreStep } from "./types";
 import type { ReplayEnd } from "./wal-replay";
 
-/** A proof that ended with a finding: the backup is not what it should be. */
+/** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {
-  /** @param problems all that was found, the first of them in the message */
+  /** @param problems every mismatch found. The error message quotes the first */
   constructor(readonly problems: readonly string[]) {
     super(
       `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
@@ -15,43 +18,55 @@ export class VerificationFailed extends Error {
   }
 }
 
-/** What the files of a restored backup are. */
+/** Result of verifying a base backup's restored files. */
 export interface FilesProof {
   readonly manifest: BackupManifest;
   readonly inventory: readonly InventoryLine[];
   readonly problems: readonly string[];
 }
 
-/** What a stream adds to its base backup. */
+/** Result of verifying the stream of WAL and objects that follows a base backup. */
 export interface StreamProof extends ReplayEnd {
   /** All objects at the target time. */
   readonly inventory: readonly InventoryLine[];
-  /** How many of them come from the stream. */
+  /** Number of objects that come from the stream instead of the base backup. */
   readonly mirrored: number;
 }
 
 export interface RestoreOperations {
   pull(images: readonly string[]): Promise<void>;
-  /** @param onBytes is told how many bytes arrived since it was last told */
+  /**
+   * Copies the backup into the restore's folder.
+   * @param onBytes receives the number of bytes transferred since its previous call
+   */
   fetch(step: Extract<RestoreStep, { readonly kind: "fetch" }>, onBytes: (count: number) => void): Promise<void>;
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
   checkFiles(): Promise<FilesProof>;
   /** Verifies the stream up to the target time, and merges it into the base backup's files. @throws VerificationFailed */
   checkStream(base: FilesProof): Promise<StreamProof>;
-  /** Starts a Postgres on the restored files, replays the WAL and reads every row. @throws VerificationFailed when Postgres refuses them */
+  /**
+   * Starts Postgres on the restored files, replays the WAL and reads every row.
+   * @throws VerificationFailed if Postgres rejects the files
+   */
   proveDatabase(end?: ReplayEnd): Promise<Fingerprint>;
-  /** Loads the objects into a new object store and reads them back. @returns in what they differ from the inventory */
+  /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
   loadObjects(proof: Pick<FilesProof, "inventory">): Promise<readonly string[]>;
   markProven(): Promise<void>;
-  /** Ends runs of the backup: one that spans a restore would store rows of one state with objects of the other. @returns their ids */
+  /**
+   * Stops running backups, because one that spans a restore would mix rows and objects of different states.
+   * @returns their ids
+   */
   stopBackups(): Promise<readonly string[]>;
-  /** @param lostNode the former data node, if it is down */
+  /**
+   * Stops the given jobs, writers first.
+   * @param lostNode the former data node, if it is down
+   */
   stopJobs(jobs: readonly string[], lostNode?: string): Promise<void>;
-  /** @returns who has a restored volume's place open */
+  /** Lists the containers and processes that still use a volume that is about to be replaced. */
   volumeUsers(): Promise<readonly string[]>;
   swap(): Promise<void>;
   startJobs(jobs: readonly string[]): Promise<void>;
   remove(): Promise<void>;
-  /** Ends what a step of this run that was cut off left running on the nodes; never throws. */
+  /** Removes the containers and secrets that an interrupted step left on the nodes. Never throws. */
   cleanUp(): Promise<void>;
 }

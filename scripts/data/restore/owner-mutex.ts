@@ -18,8 +18,9 @@ import {
 const RUN_ID = /^[0-9a-f]{12}$/;
 
 /**
+ * Creates a restore run with a random id, and the mutex that locks the node for it. If the node is already locked, the
+ * mutex throws an error that names the holder.
  * @param takeOver id of a run that the operator declares dead
- * @returns a new run, and its mutex, which throws an error that names the owner if the node is taken
  */
 export function createRun(
   { env, access, now, logError }: Pick<ActionContext, "env" | "access" | "now" | "logError">,

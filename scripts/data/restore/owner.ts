@@ -1,38 +1,41 @@
 /**
- * One run at a time changes what restores keep on a node, and removes nothing of another one. Whose turn it is says a
- * folder below the node's volumesRoot, with one file that has the run's id as its name.
+ * The per-node restore lock, which keeps concurrent runs from removing each other's work. The lock is a folder in the
+ * node's volumesRoot, containing one file named after the owning run's id.
  */
 import { quoted } from "../../../contracts/shell";
 import { CONTAINER_LABEL, script, SECRETS_PREFIX } from "./shell";
 import type { RestoreProblem, RunOwner } from "./types";
 
-/** One run of a command that changes what restores keep on a node. */
+/** One invocation of a command that changes restore data on a node. */
 export interface RestoreRun {
-  /** Twelve hex digits; containers and folders of secrets carry it. */
+  /** Run id of twelve hex digits. It labels the run's containers and secret folders. */
   readonly id: string;
-  /** Folder on the node that says whose turn it is. */
+  /** Path of the lock folder on the node. */
   readonly owner: string;
-  /** The run that died, and whose work this one goes on with. */
+  /** Id of the dead run whose lock this run takes over, if any. */
   readonly takenOver: string | undefined;
 }
 
-/** Printed when the turn is the run's own. */
+/** The line that acquireLockScript prints when it has acquired the lock. */
 export const MINE = "mine";
 
 export function ownerFolder(volumesRoot: string): string {
   return `${volumesRoot}/.gvfx-restore-owner`;
 }
 
-/** Shell that prints "owner RUN HOST SINCE" for the run whose turn it is; wants $owner. */
+/** Shell code that prints "owner RUN HOST SINCE" for the run that holds the lock. Requires $owner. */
 export const WHOSE = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
 
-/** Reads what WHOSE printed. @returns undefined when it is nobody's turn */
+/** Parses the output of PRINT_LOCK_OWNER. Returns undefined if no run holds the lock. */
 export function parseOwner(lines: readonly string[]): RunOwner | undefined {
   const [, run, host, since] = lines.find((line) => line.startsWith("owner "))?.split(" ") ?? [];
   return run === undefined ? undefined : { run, host: host || "an unknown machine", since: since || "an unknown time" };
 }
 
-/** Why a run is refused, and how it goes on when the other one is dead. @param owner undefined while it is being made or removed */
+/**
+ * Explains that another run holds the node's lock, and how to take it over if that run is dead.
+ * @param owner undefined while the lock is being created or removed
+ */
 export function ownerProblem(node: string, folder: string, owner: RunOwner | undefined): RestoreProblem {
   if (!owner)
     return {
@@ -46,20 +49,21 @@ export function ownerProblem(node: string, folder: string, owner: RunOwner | und
   };
 }
 
-/** A script with a run's name on what it starts. */
+/** Prefixes a script with the run's id, which then labels its containers and secret folders. */
 export function ofRun({ id }: Pick<RestoreRun, "id">, text: string): string {
   return `gvfx_run=${quoted(id)}\n${text}`;
 }
 
-/** Likewise, on the node that the run owns: it does nothing once another run has taken over. */
+/** Prefixes a script with the run's id and lock path, so that it fails if another run has taken over the lock. */
 export function ofOwner({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
   return ofRun({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
 }
 
 /**
- * Prints MINE when it is the run's turn from now on, otherwise whose it is. A dead run's things are removed before its
- * id goes. Of two that take it over one gets it: a rename of the same file succeeds once.
- * @param who host and moment
+ * Returns a script that acquires the lock and prints LOCK_ACQUIRED, or else prints the holder. A takeover first removes
+ * the dead run's containers and secrets. It then renames the lock file, so only one of two concurrent takeovers
+ * succeeds.
+ * @param who the operator's host name and the current time
  */
 export function ownScript({ id, owner, takenOver }: RestoreRun, who: string): string {
   const take =
@@ -79,7 +83,7 @@ else
 fi`);
 }
 
-/** Ends the run's turn; one that was taken over has none to end. */
+/** Returns a script that releases the lock. It does nothing if another run has taken the lock over. */
 export function releaseScript({ id, owner }: RestoreRun): string {
   return script(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
 }
@@ -89,7 +93,7 @@ function removeWork(run: string): string {
 rm -rf ${SECRETS_PREFIX}${run}.*`;
 }
 
-/** Removes containers and secrets of these runs on a node, and of no other. */
+/** Returns a script that removes the containers and secrets of only the given runs. */
 export function cleanUpScript(runs: readonly string[]): string {
   return script(runs.map(removeWork).join("\n"));
 }

@@ -1,8 +1,7 @@
 /**
- * The plan of a restore, from facts alone: what is done, in which order, or every
- * reason why not. Data is restored beside what is there and proven; in place it
- * then takes two renames, between the stop of the jobs and their start. So a
- * backup that cannot be restored costs nothing that runs.
+ * Plans a restore without side effects: returns its ordered steps, or every problem that blocks it. Data is first
+ * restored and verified alongside the live data. An in-place restore then stops the jobs, swaps each volume with two
+ * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
 import { JOBS } from "../../../contracts/services";
 import { ownerFolder, ownerProblem } from "./owner";
@@ -22,19 +21,19 @@ import {
   type RestoreStep,
 } from "./types";
 
-/** Those that write last are stopped first. */
+/** Order in which jobs are stopped: the writers before the stores that they write to. */
 const STOP_ORDER: readonly string[] = [JOBS.worker, JOBS.api, JOBS.convex, JOBS.objectstore, JOBS.postgres];
-/** Room for WAL that the proof's recovery writes, and for what the file system itself takes. */
+/** Disk space margin for the WAL that recovery writes, and for file system overhead. */
 const ROOM_FACTOR = 1.1;
 
-/** What no restore can see. */
+/** Warning about legacy processes, which a restore can neither detect nor stop. */
 export const ELSEWHERE =
   "a restore does not stop a legacy worker or API that uses this Convex: " +
   "stop it yourself first, and keep it stopped until the orders are reconciled";
 
 export type Planned = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
 
-/** The plan, or all that is in its way at once. */
+/** Returns the restore plan, or all the problems that block it. */
 export function planRestore(facts: RestoreFacts, request: RestoreRequest): Planned {
   const target = facts.nodes.find(({ name }) => name === request.target);
   if (!target || isUnreachable(target)) return { problems: [unreachable(facts, request, target?.silent)] };
@@ -88,7 +87,10 @@ function besideSteps({ from, point }: RestoreRequest, target: NodeFacts): Restor
   ];
 }
 
-/** What trades stays stopped: its kill switch is restored data, and may be one that was set since. */
+/**
+ * Returns the steps that swap the restored data in. The app stays stopped, because the restore may have reverted its
+ * kill switch.
+ */
 function swapSteps(jobs: readonly string[], lostNode: string | undefined): RestoreStep[] {
   const started = jobs.filter((id) => !APP_JOBS.includes(id)).reverse();
   return [
@@ -101,8 +103,8 @@ function swapSteps(jobs: readonly string[], lostNode: string | undefined): Resto
 }
 
 /**
- * Jobs of the data plane that Nomad would run on the target (those of a data node that is gone are pinned to it, and are
- * moved by a deploy), and those of the app that run, wherever.
+ * Returns the data-plane jobs pinned to the target, and all running app jobs. Jobs pinned to a lost data node are
+ * omitted: a deploy moves them.
  */
 function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
   if (jobs === undefined || "unknown" in jobs) return [];
@@ -114,7 +116,7 @@ function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
   return STOP_ORDER.filter((id) => here.includes(id));
 }
 
-/** The node that Postgres is still pinned to, if the data moves away from it and it does not answer. */
+/** Returns the node to which Postgres is still pinned, if that node is unreachable and is not the restore's target. */
 function lostDataNode({ jobs, nodes }: RestoreFacts, target: string): string | undefined {
   const node = jobs && !("unknown" in jobs) ? jobs.find(({ id }) => id === JOBS.postgres)?.node : undefined;
   return node !== target && nodes.some((each) => each.name === node && isUnreachable(each)) ? node : undefined;
@@ -190,7 +192,7 @@ function roomProblems(
   { bytes, objectBytes, gvfx, environment }: RestoreFacts,
   { name, volumesRoot, freeBytes }: NodeFacts,
 ): RestoreProblem[] {
-  // The objects twice more: in the object store, and read back from it once.
+  // Objects need space twice more: once in the object store, and once when they are read back.
   const needed = Math.ceil((bytes + 2 * objectBytes) * ROOM_FACTOR);
   return freeBytes >= needed
     ? []

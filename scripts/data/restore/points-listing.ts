@@ -1,4 +1,4 @@
-/** The scripts that list a repository and the live streams on a node, and the parsing of what they print. */
+/** Scripts that list a node's backup repository and live streams, and the parsers for their output. */
 import { z } from "zod";
 import { BACKUP_PATHS, parseBackupManifest, SNAPSHOT_TAG, type BackupManifest } from "../../../contracts/backup";
 import {
@@ -17,23 +17,38 @@ import type { BaseBackup, Catalog, StreamState } from "./ranges";
 import { resticContainer, secretsOf, UNREADABLE, type Repository } from "./repository";
 import { script } from "./shell";
 
-/** In the backup volume: `<snapshot id>.json`. Each start of restic derives its key, which takes half a second. */
+/**
+ * Folder in the backup volume that caches manifests as `<snapshot id>.json`. Each restic start spends half a second
+ * deriving its key.
+ */
 const MANIFEST_CACHE = "manifests";
-/** Each takes a core, and up to 64 MiB for its key, on a node that may be trading. */
+/**
+ * Limit on parallel `restic dump` processes. Each uses a core and up to 64 MiB for key derivation, on a node that may
+ * be trading.
+ */
 const CONCURRENT_DUMPS = 4;
 export const NO_REPOSITORY = "no repository";
 
-/** The caller hangs up once another node has the answer, and the secrets must still be removed. */
+/**
+ * Returns the scripts' preamble. It traps SIGPIPE so that secrets are still removed when the caller disconnects because
+ * another node answered first.
+ */
 const begin = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
-/** The marks are read before the snapshots, so that the base backup which a stream names is among them. */
+/**
+ * Shell code that prints each live stream's mark. It runs before the snapshots are listed, so that they include each
+ * stream's base backup.
+ */
 const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
   base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue
   printf 'live %s %s %s %s\\n' "$(basename "$folder")" "$base" "$(du -sk "$folder" 2>/dev/null | cut -f 1)" "$mark"
 done`;
 
-/** Prints the node's time, the live streams, the snapshots and the cached manifests. It starts restic once, and takes no lock. */
+/**
+ * Returns a script that prints the node's time, live streams, snapshots and cached manifests. It starts restic once,
+ * and takes no lock.
+ */
 export function listScript(repository: Repository, volumesRoot: string): string {
   const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY}; return; }\n${PRINT_STREAMS}`;
   return script(
@@ -53,7 +68,10 @@ awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); pr
   );
 }
 
-/** Prints "point ID" and its manifest for each backup, or "none ID", and caches the manifests where the disk allows it. */
+/**
+ * Returns a script that prints "point ID" and the manifest for each backup, or "none ID". It caches the manifests if
+ * the disk is writable.
+ */
 export function manifestsScript(repository: Repository, volumesRoot: string, ids: readonly string[]): string {
   const dump = `cd "$(mktemp -d)"
 printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
@@ -74,9 +92,12 @@ done <"$secrets/manifests"`,
 }
 
 export interface Listing extends Catalog {
-  /** The node's clock when it read the marks. The operator's may be off by more than the lag. */
+  /**
+   * The node's time when it read the streams' marks. The operator's clock is not used, because its skew may exceed the
+   * backup lag.
+   */
   readonly at: Date;
-  /** By snapshot id. */
+  /** Manifests that the node has cached, by snapshot id. */
   readonly cached: ReadonlyMap<string, BackupManifest | null>;
 }
 
@@ -88,15 +109,16 @@ const snapshotsSchema = z
       hostname: z.string(),
       tags: z.array(z.string()).nullish(),
       original: z.string().optional(),
-      /** Since restic 0.17. */
+      /** Present since restic 0.17. */
       summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
     }),
   )
   .nullable();
 
 /**
- * @param namespace whose snapshots count: the backup job gives it as restic's host
- * @throws ProblemError when restic printed no list
+ * Parses the output of listBackupsScript.
+ * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
+ * @throws ProblemError if restic printed no snapshot list
  */
 export function parseListing(lines: readonly string[], node: string, namespace: string): Listing {
   const values = (word: string): string[] =>
@@ -145,7 +167,7 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
   }
 }
 
-/** A folder with an unreadable mark restores nothing; its stream snapshots still do. */
+/** Parses a live stream's line. A stream with an unreadable mark is skipped; its snapshots remain restorable. */
 function parseLiveStream(line: string, node: string): StreamState[] {
   const [stream, base, kibibytes, mark] = line.split(" ");
   try {
@@ -156,7 +178,7 @@ function parseLiveStream(line: string, node: string): StreamState[] {
   }
 }
 
-/** Manifests by snapshot id; null for one that cannot be read. */
+/** Parses the printed manifests, keyed by snapshot id. An unreadable manifest is null. */
 export function parseManifests(lines: readonly string[]): ReadonlyMap<string, BackupManifest | null> {
   const texts = new Map<string, string[] | null>();
   let current: string[] | undefined;

@@ -1,4 +1,4 @@
-/** Finds the repository with the newest backups, and reads what it holds. */
+/** Finds the repository with the newest backups, and reads its listing and manifests. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
@@ -17,21 +17,23 @@ import { isUnreachable, recoveryTime, type NodeFacts, type RepositorySource, typ
 
 /** Once one node has listed backups, a listing waits no longer than this for another to connect. SSH itself waits 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
-/** The mark moves every second. Backups that are this recent are being written now, so no other node has newer ones. */
+/**
+ * A stream's mark advances every second. Backups this recent are still being written, so no other node has newer ones.
+ */
 const CURRENT = Duration.seconds(10);
 
 export type SourceContext = Pick<ActionContext, "env" | "access" | "signal" | "logError">;
 
 export interface Backups extends Listing {
   readonly source: RepositorySource;
-  /** Where restic runs. */
+  /** The node on which restic runs. */
   readonly node: string;
 }
 
-/** What a restore has found out before. */
+/** Results of the node inspection that a restore has already done. */
 export interface Inspected {
   readonly nodes: readonly (NodeFacts | UnreachableNode)[];
-  /** The node that is restored to. It reads from S3. */
+  /** The restore's target node, which is also the node that reads from S3. */
   readonly destination: string;
 }
 
@@ -41,10 +43,10 @@ interface Failure {
 }
 
 /**
- * Both app nodes have a repository after the data plane has moved, or after the backup node was down.
- * `local` is then the one with the newest recovery point.
- * @param from `local`, `s3` or a node
- * @throws Error that says what was found
+ * Lists the backups at the requested location. `local` selects the node with the newest recovery point: both app nodes
+ * have a repository after the data plane has moved, or after the backup node was down.
+ * @param from `local`, `s3` or a node's name
+ * @throws Error if no repository can be read
  */
 export async function findBackups(context: SourceContext, from: string, inspected?: Inspected): Promise<Backups> {
   const { env } = context;
@@ -58,7 +60,8 @@ export async function findBackups(context: SourceContext, from: string, inspecte
   const { found, failures } = await listNodes(context, candidates, from === "s3", inspected === undefined);
   const isSilent = ({ error }: Failure): boolean =>
     error instanceof SshFailure && ["unreachable", "interrupted"].includes(error.reason);
-  // A repository beside the data may be an old one with an old key. The backup node's must not be passed over.
+  // A repository on the data node may be obsolete and use an old key, so its error can be ignored. The backup node's
+  // error cannot.
   const fatal = failures.find(
     (failure) =>
       (found.length === 0 && from !== "local") ||
@@ -89,7 +92,7 @@ function newestTime(listing: Listing): number {
 
 const isCurrent = (listing: Listing): boolean => +listing.at - newestTime(listing) < CURRENT.milliseconds;
 
-/** Lists all nodes at once, and hangs up on those whose answer is no longer needed. */
+/** Lists the backups on all nodes in parallel, and disconnects from nodes whose response is no longer needed. */
 async function listNodes(
   context: SourceContext,
   nodes: readonly string[],
@@ -131,7 +134,10 @@ async function listNodes(
   return { found, failures };
 }
 
-/** Manifests by id; null for a backup without one that can be read. Only those that the node has not cached cost a request. */
+/**
+ * Returns the manifests by snapshot id, with null for an unreadable one. Only uncached manifests are read from the
+ * repository.
+ */
 export async function readManifests(
   context: SourceContext,
   { source, node, bases, cached }: Backups,

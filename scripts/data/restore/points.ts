@@ -1,14 +1,14 @@
-/** Chooses the recovery point that was asked for. Pure. */
+/** Pure functions that select the requested recovery point. */
 import { ProblemError } from "../../../contracts/problem";
 import { formatRange, listSpans, recoverableRanges, type BaseBackup, type Catalog, type Span } from "./ranges";
 import { recoveryTime, shortId, type RestorePoint } from "./types";
 
 export interface PointSelector {
-  /** The newest recovery point that is not after this time. */
+  /** Selects the newest recovery point at or before this time. */
   readonly at?: Date;
-  /** Exactly this time. */
+  /** Selects exactly this time. */
   readonly to?: Date;
-  /** Id of a base backup or a stream snapshot, or the beginning of it. */
+  /** Id, or id prefix, of a base backup or a stream snapshot. */
   readonly snapshot?: string;
 }
 
@@ -16,8 +16,8 @@ const alone = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
 const replayed = ({ base, state }: Span, to: Date): RestorePoint => ({ ...alone(base), replay: { ...state, to } });
 
 /**
- * Of the spans that hold a time: the newest history, then the least WAL to replay, then a snapshot before the live
- * folder, which a backup run may trim, then the least to fetch.
+ * Returns the best span that contains a time. Prefers, in order: the newest stream, the least WAL to replay, a snapshot
+ * over the live folder (which a backup run may trim), and the least data to fetch.
  */
 function findSpan(spans: readonly Span[], time: Date): Span | undefined {
   const isLive = ({ state }: Span): number => Number(state.source.kind === "live");
@@ -32,12 +32,15 @@ function findSpan(spans: readonly Span[], time: Date): Span | undefined {
     )[0];
 }
 
-/** @param at the latest time that counts. @default any */
+/**
+ * Returns the newest recovery point, if any.
+ * @param at ignore points after this time. @default no limit
+ */
 export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefined {
   const spans = listSpans(catalog);
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
-  // A snapshot's time is when it was stored, which is later than what it holds.
+  // Prefer the link's time: a snapshot's own time is when it was stored, which is later than its data.
   const single = catalog.bases.find(({ time, link }) => +time <= limit && +(link?.from ?? time) > reach);
   if (single) return alone(single);
   const span = findSpan(spans, new Date(reach));
@@ -45,10 +48,10 @@ export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefin
 }
 
 /**
- * The recovery point that is meant; the newest by default.
- * @param list command that shows them, for messages
- * @param namespace of the backup's job, for messages
- * @throws ProblemError that says what can be restored
+ * Returns the recovery point that the selector specifies, by default the newest.
+ * @param list the command that lists backups, for messages
+ * @param namespace the backup job's Nomad namespace, for messages
+ * @throws ProblemError that says what can be restored instead
  */
 export function choosePoint(
   catalog: Catalog,

@@ -1,4 +1,4 @@
-/** A restore plan as a procedure. Nothing that runs is touched before the restored data is verified. */
+/** Executes a restore plan as a procedure. No running job is touched until the restored data is verified. */
 import type { Duration } from "../../../contracts/units";
 import { Interrupted } from "../../command/errors";
 import type { Progress } from "../../command/progress";
@@ -11,15 +11,18 @@ import { danglingReferences, serverProblems, type Fingerprint } from "./fingerpr
 import { VerificationFailed, type FilesProof, type RestoreOperations, type StreamProof } from "./operations";
 import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
-/** The claim's id: there is one data plane, and one restore of it in place. */
+/** Id of the claim that an in-place restore takes. It is constant, because there is only one data plane to restore. */
 export const RESTORE = "restore";
-/** With consistent volumes the data plane may be deployed. The app may not: that would start the worker. */
+/**
+ * End state once the volumes are consistent. The data plane may be deployed, but not the app, which would start the
+ * worker.
+ */
 export const CONSISTENT: EndState = { state: "half-done", deployable: ["data-plane"] };
 
 export interface StepRecord {
   readonly step: string;
   readonly seconds: number;
-  /** What it found or did, in a few words. */
+  /** Short summary of the step's result. */
   readonly note: string;
 }
 
@@ -29,13 +32,13 @@ export interface Execution {
   readonly files: FilesProof | undefined;
   readonly stream?: StreamProof;
   readonly fingerprint: Fingerprint | undefined;
-  /** What the proofs found wrong, all of it. */
+  /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
-  /** Why it broke off. */
+  /** Message of the error that ended the restore, if any. */
   readonly error: string | undefined;
-  /** What state that leaves, and the commands that help. */
+  /** Advice for the operator: the resulting state, and the commands to run next. */
   readonly next: readonly string[];
-  /** Something was stopped, or put in place, and has not been started since. */
+  /** Whether jobs were stopped or volumes swapped, and the jobs have not all been restarted. */
   readonly halfDone: boolean;
 }
 
@@ -44,15 +47,18 @@ export interface RestoreRunOptions extends Pick<Locks, "mutex" | "claim"> {
   readonly signal?: AbortSignal;
   /** Name of Convex's database. */
   readonly convexDatabase: string;
-  /** Bytes of the restore point, for the progress of its transfer. */
+  /** Size of the restore point in bytes, for the transfer's progress bar. */
   readonly bytes: number;
-  /** As commands are typed. */
+  /** Command prefix that runs the CLI, for messages. */
   readonly gvfx: string;
-  /** How long these jobs may stay stopped. @default no downtime is declared */
+  /** Returns the maximum downtime when the given jobs are stopped. @default no downtime is declared */
   readonly downtime?: (jobs: readonly string[]) => Duration;
 }
 
-/** A failed step is reported in the result. @throws Error if a lock cannot be taken */
+/**
+ * Runs a restore plan. A failed step is reported in the result instead of being thrown.
+ * @throws Error if a lock cannot be acquired
+ */
 export async function runRestore(
   plan: RestorePlan,
   operations: RestoreOperations,
@@ -61,7 +67,7 @@ export async function runRestore(
   const { progress, signal, gvfx } = options;
   const { request, environment } = plan;
   const found: Findings = { files: undefined, fingerprint: undefined, problems: [] };
-  // Only for the report. The planner resumes a restore from the marker files on the node.
+  // These records are only for the report. The planner resumes a restore from the marker files on the node.
   const records: StepRecord[] = [];
   let began = 0;
   const record = (step: string, note: string): void =>
@@ -109,10 +115,11 @@ export async function runRestore(
     await operations.cleanUp();
     const notProven = error instanceof VerificationFailed;
     if (notProven) found.problems.push(...error.problems);
-    // The files of a bad backup stay for inspection. An interrupted rehearsal shows nothing about the backup.
+    // Keep a bad backup's files for inspection. Remove those of an interrupted rehearsal, which say nothing about the
+    // backup.
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
-    // Nothing was renamed yet, in this run or an earlier one: the stopped jobs start again on the old data.
+    // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.
     if (BEFORE_SWAP.includes(step) && !plan.begun) restarted = await restartJobs(plan, operations, progress);
     failure = {
       outcome: notProven ? "not-proven" : error instanceof Interrupted || signal?.aborted ? "interrupted" : "failed",
@@ -159,7 +166,7 @@ async function performStep(
   { convexDatabase }: RestoreRunOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
-  /** Ends the restore when a proof found something wrong. */
+  /** Returns the step's note, or throws VerificationFailed if there are problems. */
   const proven = (problems: readonly string[], note: string): string => {
     if (problems.length > 0) throw new VerificationFailed(problems);
     return note;
@@ -246,10 +253,10 @@ const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   remove: "remove the rehearsal's data",
 };
 
-/** From the swap on, only finishing is safe. */
+/** Steps that cannot be interrupted: once the swap has begun, only finishing is safe. */
 const COMMITTED: readonly RestoreStep["kind"][] = ["swap", "start-jobs"];
 
-/** @returns whether the plan stopped jobs, and they run again */
+/** Restarts the jobs that the plan stops. Returns false if it stops none, or if the restart fails. */
 async function restartJobs(
   { steps }: RestorePlan,
   operations: RestoreOperations,

@@ -1,18 +1,24 @@
-/** What a repository and the live streams beside it can restore. Pure. */
+/** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
 import type { Replay, RestorePoint } from "./types";
 
 export interface BaseBackup extends RestorePoint {
   /** Id of the snapshot that this one is a copy of. */
   readonly original?: string;
-  /** Absent where it restores one moment only. `from` is the earliest time that it restores with the stream. */
+  /**
+   * The stream that continues this backup; `from` is the earliest time recoverable with it. Absent if the backup
+   * restores only one point in time.
+   */
   readonly link?: { readonly stream: string; readonly run: string; readonly from: Date };
 }
 
-/** A stream snapshot, or a stream's live folder: complete from the base backup with the run id `base` to `until`. */
+/**
+ * A stream snapshot or a stream's live folder. It is complete from the base backup whose run id is `base` up to
+ * `until`.
+ */
 export type StreamState = Omit<Replay, "to">;
 
 export interface Catalog {
-  /** Newest first. */
+  /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
   readonly streams: readonly StreamState[];
 }
@@ -24,13 +30,16 @@ export interface RecoverableRange {
   readonly until: Date;
 }
 
-/** The range that one base backup and one state of its stream restore. */
+/** The time range recoverable from one base backup plus one snapshot or live folder of its stream. */
 export interface Span extends RecoverableRange {
   readonly base: BaseBackup;
   readonly state: StreamState;
 }
 
-/** A stream's state continues its own base backup and the later ones of that stream. Without its own, it is of no use. */
+/**
+ * Pairs each stream snapshot or live folder with its own base backup, and with the stream's later base backups. One
+ * whose own base backup is missing yields no span.
+ */
 export function listSpans({ bases, streams }: Catalog): Span[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
   return streams.flatMap((state) => {
@@ -50,7 +59,10 @@ export function listSpans({ bases, streams }: Catalog): Span[] {
   });
 }
 
-/** The live folder holds no cluster snapshots, and the base backup's may be a day old. */
+/**
+ * Returns the id of a stream's newest snapshot, to supply cluster snapshots. The live folder has none, and the base
+ * backup's may be a day old.
+ */
 function newestSnapshot(streams: readonly StreamState[], of: string): string | undefined {
   return streams
     .filter(({ stream }) => stream === of)
@@ -58,7 +70,10 @@ function newestSnapshot(streams: readonly StreamState[], of: string): string | u
     .flatMap(({ source }) => (source.kind === "snapshot" ? [source.id] : []))[0];
 }
 
-/** Newest first. Ranges of different streams are never joined: a restore between them starts another history. */
+/**
+ * Merges overlapping spans into ranges, newest first. Different streams are never merged, because a restore between
+ * them starts a new history.
+ */
 export function recoverableRanges(catalog: Catalog): RecoverableRange[] {
   const ranges: RecoverableRange[] = [];
   for (const { stream, from, until } of listSpans(catalog).sort((a, b) => +a.from - +b.from)) {
@@ -69,7 +84,7 @@ export function recoverableRanges(catalog: Catalog): RecoverableRange[] {
   return ranges.sort((a, b) => +b.until - +a.until);
 }
 
-/** Rounded inward to whole seconds, so that either end can be pasted into `--to`. */
+/** Formats a range, rounded inward to whole seconds so that either end can be pasted into `--to`. */
 export function formatRange({ from, until }: Pick<RecoverableRange, "from" | "until">): string {
   const rounded = [Math.ceil(+from / 1_000) * 1_000, Math.floor(+until / 1_000) * 1_000];
   return (rounded[0] <= rounded[1] ? rounded : [from, until])

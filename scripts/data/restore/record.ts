@@ -1,17 +1,20 @@
 /**
- * What a proven folder says of itself: which backup it holds, and that backup's manifest. With it the folder is put in
- * place when the repository that it came from is gone.
+ * The record stored in a verified restore's folder: which backup it holds, and that backup's manifest. It allows the
+ * folder to be swapped in even if the source repository is lost.
  */
 import { quoted } from "../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../contracts/backup";
 import { isUnreachable, restoreName, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
 
-/** Below a proven folder: what the backup holds beside the volumes, and the record. */
+/** Subfolder of a verified restore that holds the record and the backup's files other than the volumes. */
 export const RECORD_FOLDER = "backup";
 const POINT_FILE = "point.json";
 
-/** The digits by which commands name a backup. Fewer of them may be the beginning of another one too, which the repository alone knows. */
+/**
+ * Length of the backup ids that commands print. A shorter prefix may be ambiguous, which only the repository can
+ * determine.
+ */
 const SHORT_ID_DIGITS = 8;
 
 const snapshotId = z.string().regex(/^[0-9a-f]{64}$/);
@@ -38,19 +41,23 @@ const pointSchema = z.object({
   ]),
 });
 
-/** Shell that writes down which backup a folder holds. */
+/** Returns shell code that records which backup a restore's folder holds. */
 export function recordPoint(folder: string, { point, from }: Pick<RestoreRecord, "point" | "from">): string {
   const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
   return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RECORD_FOLDER}/${POINT_FILE}`)}`;
 }
 
-/** Prints "record FOLDER POINT MANIFEST" for $folder, both as base64; nothing where one of them is not there. */
+/**
+ * Shell code that prints "record FOLDER POINT MANIFEST" for $folder, with both files in base64. Prints nothing if
+ * either is missing.
+ */
 export const PRINT_RECORD = `if [ -f "$folder/${RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
- * @param name the restoreName in the folder's name
- * @param printed what follows the folder in a line "record"
- * @returns undefined for a record that cannot be read, or is of another backup than the name says: the repository is asked then
+ * Parses a record that PRINT_RECORD printed.
+ * @param name the restoreName part of the folder's name
+ * @param printed the text after the folder on the "record" line
+ * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository
  */
 export function parseRecord(name: string, printed: string | undefined): RestoreRecord | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
@@ -64,17 +71,17 @@ export function parseRecord(name: string, printed: string | undefined): RestoreR
   }
 }
 
-/** Records of the proven folders on a node. */
+/** Returns the records of the verified restores on a node. */
 export function recordsOn(nodes: readonly (NodeFacts | UnreachableNode)[], name: string): readonly RestoreRecord[] {
   const node = nodes.find((candidate) => candidate.name === name);
   return node && !isUnreachable(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
 }
 
 /**
- * The record of the backup that is meant.
- * @param snapshot its id, or at least the eight digits that commands print
+ * Finds the record of the requested backup.
+ * @param snapshot the backup's id, or at least its first eight digits
  * @param time the target time; undefined means the base backup alone
- * @returns undefined where the repository must be asked: "the newest" is known there alone
+ * @returns undefined if the repository must be read instead, as it must to find the newest backup
  */
 export function chooseRecord(
   records: readonly RestoreRecord[],

@@ -1,4 +1,4 @@
-/** The report of a restore: what was restored, by counts and hashes, and how long it took. */
+/** Builds a restore's report: the counts and hashes of the restored data, and the timings. */
 import type { BackupManifest } from "../../../contracts/backup";
 import type { Environment } from "../../../environments/schema";
 import type { TableFingerprint } from "./fingerprint";
@@ -7,7 +7,7 @@ import type { Execution, StepRecord } from "./procedure";
 import type { Replay, RestoreMode, RestorePlan } from "./types";
 import type { Commit } from "./wal-replay";
 
-/** Between a run's turn and its start: what a scheduler and a pull may take. */
+/** Allowance for scheduling and image pulls between a backup's due time and its start. */
 const LATE_SECONDS = 60;
 
 export interface RestoreReport {
@@ -20,28 +20,34 @@ export interface RestoreReport {
   readonly target: string;
   readonly startedAt: string;
   readonly finishedAt: string;
-  /** Everything committed before this moment is in what was restored; undefined when its manifest was not read. */
+  /** The restored data contains everything committed before this time. Undefined if the manifest was not read. */
   readonly recoveryPoint: string | undefined;
-  /** Absent when a base backup was restored alone. */
+  /** The stream that was replayed. Absent if only a base backup was restored. */
   readonly replay?: {
     readonly stream: string;
     /** A stream snapshot's id, or "live". */
     readonly source: string;
-    /** Absent when nothing was committed since the base backup began, or an earlier run verified the data. */
+    /**
+     * The last replayed commit. Absent if nothing was committed since the base backup began, or an earlier run verified
+     * the data.
+     */
     readonly lastCommit?: Commit;
   };
-  /** How old that was when the restore began: what a loss at that moment would have cost. */
+  /** Age of the recovery point when the restore began: the measured RPO. */
   readonly recoveryPointAgeSeconds: number | undefined;
-  /** The age that the newest point may have: maxLag for the live stream, otherwise the interval and a run; and a minute. */
+  /**
+   * Maximum acceptable age of the newest recovery point: maxLag for the live stream, otherwise the backup interval plus
+   * one run's duration. Both get an extra minute.
+   */
   readonly recoveryPointLimitSeconds: number | undefined;
-  /** From the start to data that is proven and, in place, used again. */
+  /** The measured RTO: time until the data is verified and, for an in-place restore, in use again. */
   readonly recoverySeconds: number;
   readonly steps: readonly StepRecord[];
   readonly postgres:
     | { readonly version: string; readonly systemIdentifier: string; readonly files: number; readonly bytes: number }
     | undefined;
   readonly layout: string | undefined;
-  /** Of Convex, by documents. */
+  /** Document count and hash of each Convex table. */
   readonly convex: readonly TableFingerprint[];
   readonly tables: readonly TableFingerprint[];
   readonly objects: readonly {
@@ -50,7 +56,7 @@ export interface RestoreReport {
     readonly bytes: number;
     readonly digest: string;
   }[];
-  /** Rows that name an object; each was looked up. */
+  /** Number of rows that reference an object. Each reference was checked. */
   readonly references: number;
   readonly problems: readonly string[];
   readonly error: string | undefined;
@@ -116,7 +122,10 @@ export function restoreReport(
   };
 }
 
-/** In seconds. Undefined for a time that the operator chose. */
+/**
+ * Returns the maximum acceptable age of the recovery point in seconds, or undefined if the operator chose an earlier
+ * time.
+ */
 function allowedAge(
   { dataPlane: { backup } }: Pick<Environment, "dataPlane">,
   { startedAt, finishedAt }: BackupManifest,
@@ -127,7 +136,7 @@ function allowedAge(
   return Math.round(backup.interval.seconds + (Date.parse(finishedAt) - Date.parse(startedAt)) / 1_000 + LATE_SECONDS);
 }
 
-/** A newest restore point that is older than the backups' interval explains. */
+/** Returns whether a rehearsal found the newest recovery point to be older than the backup schedule allows. */
 export function isLate({
   mode,
   recoveryPointAgeSeconds: age,

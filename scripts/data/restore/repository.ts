@@ -1,17 +1,17 @@
-/** restic on a node, in the platform's own image: how a repository is opened. */
+/** Shell code that runs restic on a node, in the platform's restic image. */
 import { quoted } from "../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
 import { envFile, RUN_LABEL, type SecretFiles } from "./shell";
 
-/** How a repository is opened on a node. */
+/** The location, credentials and image needed to open a restic repository on a node. */
 export interface Repository {
   /** Reference of restic's image. */
   readonly image: string;
-  /** Encrypts the repository; from the secret store. */
+  /** The repository's encryption key, from the secret store. */
   readonly key: string;
-  /** On this node's disk, below its volumesRoot; or at an S3 address. */
+  /** The repository's location: under the node's volumesRoot, or in S3. */
   readonly place:
     | { readonly kind: "local"; readonly volumesRoot: string }
     | {
@@ -23,7 +23,10 @@ export interface Repository {
       };
 }
 
-/** A backup that prunes has the repository to itself for a moment; after this it is read without a lock. */
+/**
+ * Time to wait for the exclusive lock that a pruning backup briefly holds. After that, the repository is read without a
+ * lock.
+ */
 const LOCK_SECONDS = 60;
 
 export function secretsOf({ key, place }: Repository): SecretFiles {
@@ -35,7 +38,10 @@ export function secretsOf({ key, place }: Repository): SecretFiles {
   };
 }
 
-/** A `docker run` of restic's image with the repository open, to which the program's arguments are appended. */
+/**
+ * Returns a `docker run` command for restic's image, configured for the repository. The caller appends the program's
+ * arguments.
+ */
 export function resticContainer({ image, place }: Repository, entrypoint: string, mount = ""): string {
   const at =
     place.kind === "local"
@@ -44,16 +50,18 @@ export function resticContainer({ image, place }: Repository, entrypoint: string
   return `docker run --rm --log-driver none ${RUN_LABEL} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
 }
 
-/** The last arms of a `case` over restic's error in $problem. */
+/** Final arms of a shell `case` on restic's error in $problem. Each fails the script with an explanation. */
 export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;`;
 
 /**
- * Defines read_repository(), which runs a restic command that only reads, and fails the script if restic fails.
- * A backup may take the lock at any moment, so the command itself waits for it. Where no lock can be taken (a read-only
- * disk, a prune that was killed), it reads without one. What is read then may be pruned meanwhile, which restic notices.
- * Without --quiet, restic reports a held lock on standard output, which may carry an archive. The lab's restic has no --retry-lock.
- * @param mount further arguments of docker run
+ * Returns shell code that checks access to the repository and defines read_repository(), which runs a read-only restic
+ * command and fails the script if restic fails.
+ *
+ * A backup may take the lock at any time, so each command waits for it. If no lock can be taken (a read-only disk, a
+ * killed prune), it reads without one; restic detects data that is pruned meanwhile. Without --quiet, restic reports a
+ * held lock on standard output, which may carry an archive. The lab's restic has no --retry-lock.
+ * @param mount additional arguments for docker run
  */
 export function restic(repository: Repository, mount = ""): string {
   const { place } = repository;

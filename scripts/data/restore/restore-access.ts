@@ -1,4 +1,4 @@
-/** How the operator's machine gets at what a restore needs: nodes, the backups' key, the images, Nomad. */
+/** Gives a restore access to the nodes, the backup key, the pinned images and Nomad from the operator's machine. */
 import { existsSync } from "node:fs";
 import { imageReference, type ImageLock, type ImageRole } from "../../../contracts/images";
 import { SECRETS } from "../../../contracts/secrets";
@@ -25,14 +25,17 @@ export interface RestoreAccess {
   /** References of the images that a restore runs. */
   readonly references: readonly string[];
   machine(node: string): SshTarget;
-  /** @throws Error that says which secret is missing and where it belongs */
+  /**
+   * Returns the location and credentials of a backup repository.
+   * @throws Error that names a missing secret and where to store it
+   */
   repository(from: RepositorySource): Promise<Repository>;
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
-  /** @throws Error when there is no token for Nomad */
+  /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
   jobs(): DataJobs;
-  /** Sets both layers of a trading halt, without the API. */
+  /** Halts trading through both the kill switch and the gateways, without using the app's API. */
   haltTrading(now: Date): Promise<TradingState>;
-  /** Environment of the ssh program: no credential is in it. */
+  /** Environment variables for the ssh process, with all credentials removed. */
   readonly sshVariables: Variables;
 }
 
@@ -84,7 +87,7 @@ export function restoreAccess(connection: Connection): RestoreAccess {
   };
 }
 
-/** @throws Error that names every image without a digest */
+/** Reads the environment's image lock file. @throws Error that names every required image without a digest */
 function lockOf({ images, name }: Environment): ImageLock {
   const file = lockFileOf({ images });
   if (images.lockFile !== undefined && !existsSync(file))

@@ -1,4 +1,4 @@
-/** One restore: look, plan, confirm, do, report. */
+/** Runs `gvfx data restore`: inspects the nodes, plans, confirms, executes and reports. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
@@ -73,7 +73,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     return 1;
   }
   const jobs: DataJobs | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
-  // What is proven already needs neither the backups' key nor the repository, which may be gone.
+  // An already verified restore needs neither the backup key nor the repository, which may be lost.
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
@@ -170,7 +170,10 @@ function targetOf(
   return to ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
 }
 
-/** Runs before anything connects. @throws Error for a time or an id that is not valid */
+/**
+ * Parses the options that select a recovery point, before any connection is made.
+ * @throws Error for an invalid time or id
+ */
 function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): PointSelector {
   if (snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(snapshot))
     throw new Error(
@@ -185,7 +188,10 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
 
 const isRefusedTime = (error: unknown): boolean => error instanceof ProblemError && error.id === "time-not-recoverable";
 
-/** @throws Error that says which backups there are, or why none can be read */
+/**
+ * Selects a recovery point in the repository, and reads its manifest.
+ * @throws Error that lists the available backups, or says why none can be read
+ */
 async function readRepository(
   context: ActionContext,
   nodes: readonly (NodeFacts | UnreachableNode)[],
@@ -204,7 +210,7 @@ async function readRepository(
   return { point, from: backups.source, manifest };
 }
 
-/** @returns the files */
+/** Writes the report as JSON and as text, and returns both paths. */
 function writeReport(folder: string, report: RestoreReport, startedAt: Date): string[] {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const base = join(folder, `${stampOf(startedAt)}-${report.mode}`);

@@ -1,23 +1,29 @@
-/** Pieces of the shell scripts that a restore runs on a node. They come by standard input; no secret is ever an argument. */
+/**
+ * Builds the shell scripts that a restore runs on a node. They are sent on standard input, so no secret appears in a
+ * command line.
+ */
 
-/** Files that hold secrets, by name: "key" becomes $secrets/key. */
+/** Contents of secret files, by name. "key" is written to $secrets/key on the node. */
 export type SecretFiles = Readonly<Record<string, string>>;
 
-/** Secrets are kept in memory on the node: a disk would remember them. The run's id follows. */
+/**
+ * Path prefix of a run's secrets folder; the run's id is appended. It is on tmpfs, so that secrets never reach a disk.
+ */
 export const SECRETS_PREFIX = "/dev/shm/gvfx-restore.";
 const SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
 
-/** A line that no base64 text has. */
+/** Here-document delimiter that cannot occur in base64 text. */
 const END = "GVFX_END_OF_SECRET";
 
 /**
- * A whole script.
- * @param body of the function that does it; what it starts reads nothing from standard input, where the script itself comes from
- * @param secrets are written to memory, readable by root alone, and removed however the script ends
- * @param cleanUp runs however it ends
+ * Wraps shell code in a complete script with error handling, secret files and cleanup.
  *
- * The script ends by itself, so its sender may leave standard input open. What it starts carries $gvfx_run: the id of a
- * run (ofRun in owner.ts), or one of its own. With $gvfx_owner it does nothing once that run is no longer the owner.
+ * The script exits explicitly, so the sender may leave standard input open. Its containers are labelled with $gvfx_run:
+ * the run's id (see withRunId in owner.ts), or a one-off id. If $gvfx_owner is set, the script fails unless the run
+ * still holds the lock.
+ * @param body runs with standard input from /dev/null, because the script itself arrives on standard input
+ * @param secrets written to tmpfs, readable only by root, and removed on any exit
+ * @param cleanUp runs on any exit
  */
 export function script(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
   const files = Object.entries(secrets);
@@ -44,12 +50,18 @@ exit
 `;
 }
 
-/** As base64: a secret may hold what a here-document would end at, and no line end is added to it. */
+/**
+ * Returns shell code that writes a secret to a file. Base64 keeps the secret from ending the here-document, or gaining
+ * a newline.
+ */
 function secretFile(name: string, content: string): string {
   return `base64 -d >"$secrets/${name}" <<'${END}'\n${Buffer.from(content).toString("base64")}\n${END}`;
 }
 
-/** Lines of a Docker env-file. @throws Error for a value with a line end, which such a file cannot hold */
+/**
+ * Formats variables as a Docker env-file.
+ * @throws Error if a value contains a newline, which the format cannot represent
+ */
 export function envFile(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)
     .map(([name, value]) => {
@@ -64,5 +76,5 @@ export function envFile(values: Readonly<Record<string, string>>): string {
 
 /** Label of every container that a restore starts, with the run's id as the value. */
 export const CONTAINER_LABEL = "gvfx.restore";
-/** Option of docker run that sets it. */
+/** The `docker run` option that labels a container with the current run's id. */
 export const RUN_LABEL = `--label ${CONTAINER_LABEL}="$gvfx_run"`;

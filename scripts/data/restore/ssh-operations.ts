@@ -1,4 +1,7 @@
-/** A restore on real nodes: scripts by SSH, programs in the platform's own images. */
+/**
+ * Implements a restore's operations on real nodes, with scripts sent over SSH and programs run in the platform's
+ * images.
+ */
 import { quoted } from "../../../contracts/shell";
 import { type ImageLock, imageReference } from "../../../contracts/images";
 import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../contracts/backup";
@@ -44,15 +47,15 @@ import { arrangePostgresScript, idleScript, markProvenScript, removeScript, stam
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
 import { parseMark, parseReplayEnd, scanWalScript } from "./wal-replay";
 
-/** A transfer is repeated when a prune removed a pack, or the receiver renamed its open segment, meanwhile. */
+/** A fetch is retried if a prune removed a pack, or the WAL receiver renamed its open segment, during the transfer. */
 const FETCH_TRIES = 2;
 
 type OnBytes = (count: number) => void;
 
-/** What files and objects are restored with. */
+/** The repository and credentials needed to restore files and objects. */
 export interface RestoreSources {
   readonly repository: Repository;
-  /** MinIO's administrator. */
+  /** MinIO's root credentials. */
   readonly objectstore: { readonly rootUser: string; readonly rootPassword: string };
 }
 
@@ -60,17 +63,17 @@ export interface SshDependencies {
   readonly env: Environment;
   readonly images: ImageLock;
   readonly plan: RestorePlan;
-  /** Which owns the target. */
+  /** The run that holds the target node's lock. */
   readonly run: RestoreRun;
   readonly machine: (node: string) => SshTarget;
-  /** Undefined where the plan fetches nothing: what is proven already needs no repository. */
+  /** Undefined if the plan fetches nothing, because an already verified restore needs no repository. */
   readonly sources: RestoreSources | undefined;
-  /** Needed by a restore in place alone. */
+  /** Nomad job client. Only an in-place restore needs it. */
   readonly jobs: DataJobs | undefined;
-  /** Environment of the ssh program. */
+  /** Environment variables for the ssh process. */
   readonly variables: ScriptRun["variables"];
   readonly signal: AbortSignal;
-  /** @default now */
+  /** Returns the current time. @default the system clock */
   readonly now?: () => Date;
 }
 
@@ -95,9 +98,12 @@ export function sshOperations({
   const image = (role: "postgres" | "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
   const on = (text: string, options: ScriptRun = {}): Promise<string[]> =>
     runScript(target, ofOwner(owned, text), { variables, signal, ...options });
-  /** Steps that must end, once begun. */
+  /** Runs a script on the target without the abort signal, for steps that must finish once started. */
   const toTheEnd = (text: string): Promise<string[]> => runScript(target, ofOwner(owned, text), { variables });
-  /** Nomad knows nothing of the owner. @throws SshFailure when another run has taken over */
+  /**
+   * Checks that this run still holds the node's lock, which Nomad does not enforce.
+   * @throws SshFailure after a takeover
+   */
   const stillOwner = (): Promise<unknown> => toTheEnd(script(":"));
 
   const readFile = async (path: string): Promise<string> => (await on(readScript(path))).join("\n");
@@ -105,7 +111,7 @@ export function sshOperations({
     parseHashes(await on(hashScript(...args)));
   const { replay } = request.point;
 
-  /** Unpacks the archive that a script on another node writes. */
+  /** Runs a script on another node, and extracts the tar archive that it prints on the target. */
   function transfer(node: string, text: string, into: string, onBytes: OnBytes): Promise<unknown> {
     return streamBetween(
       { from: machine(node), script: ofRun(owned, text), to: target, command: unpackCommand(into) },
@@ -136,14 +142,14 @@ export function sshOperations({
     await (source.node === request.target
       ? on(liveStreamScript(root, replay, streamFolder(folder)))
       : transfer(source.node, liveStreamScript(root, replay), streamFolder(folder), onBytes));
-    // Only a restore beside keeps the cluster snapshots.
+    // Only a `--beside` restore keeps the cluster snapshots.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
         replayRoot(folder),
         () => undefined,
       ).catch((error: Error) => {
-        // The environment may permit none.
+        // The environment may have cluster snapshots disabled.
         if (!/not found in snapshot/.test(error.message)) throw error;
       });
   }
@@ -272,7 +278,8 @@ export function sshOperations({
       await toTheEnd(removeScript(folder));
     },
     async cleanUp() {
-      // What is proven was fetched before, maybe from a node that is gone.
+      // Contact the source node only if this run fetched from it. An already verified restore may come from a node that
+      // is now lost.
       const source = plan.steps.find((step) => step.kind === "fetch" && step.way === "stream");
       const nodes =
         source?.kind === "fetch" && source.from.kind === "local" ? [target, machine(source.from.node)] : [target];

@@ -1,4 +1,4 @@
-/** Renames that put restored volumes in place and take them out again. Each may be repeated after an interruption. */
+/** Scripts that swap restored volumes in and out by renaming them. Each can be rerun after an interruption. */
 import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { replayRoot } from "./fetch";
@@ -9,12 +9,12 @@ import { RESTORE_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";
 
 const each = RESTORED_VOLUMES.map(quoted).join(" ");
 
-/** A moment as part of a folder's name, in UTC: 20261126T030000Z. */
+/** Formats a time in UTC for use in file and folder names: 20261126T030000Z. */
 export function stampOf(moment: Date): string {
   return moment.toISOString().replace(/[-:]/g, "").replace(/\.\d+/, "");
 }
 
-/** Moves Postgres's files from the backup to their place in the job's volume. */
+/** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
 export function arrangePostgresScript(folder: string, run: string): string {
   return script(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
 mkdir -p "$volume"
@@ -24,8 +24,8 @@ chmod 0700 "$volume/pgdata"`);
 }
 
 /**
- * Marks a folder's data as proven, and removes what only the proof needed.
- * @param restored which backup it is: kept beside the backup's own manifest, as the folder's record
+ * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
+ * @param restored identifies the backup. It is saved next to the backup's manifest, as the folder's record
  */
 export function markProvenScript(
   folder: string,
@@ -48,7 +48,7 @@ sync
 echo proven >${quoted(`${folder}/${STATE_FILE}`)}`);
 }
 
-/** Prints "user VOLUME WHO" for everything that has a volume open; nothing when all are idle. */
+/** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
 export function idleScript(volumesRoot: string): string {
   return script(`${USERS_OF_VOLUME}
 for volume in ${each}; do
@@ -58,8 +58,8 @@ done`);
 }
 
 /**
- * Puts each restored volume in the place of the present one, which is kept beside it. The moment is kept in the
- * folder, so a swap that broke off goes on with the same names.
+ * Returns a script that replaces each live volume with the restored one, and keeps the old data under a timestamped
+ * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
  */
 export function swapScript(volumesRoot: string, folder: string, stamp: string): string {
   return script(`root=${quoted(volumesRoot)}
@@ -89,9 +89,9 @@ sync`);
 }
 
 /**
- * Chooses what an undo goes back to, and changes nothing: an interrupted swap ($folder and its $stamp), an interrupted
- * undo ($undone and its $stamp), or else the newest restore in place. That restore must have kept every volume: volumes
- * of different moments together would be a state that never was.
+ * Read-only shell code that selects what an undo reverts: an interrupted swap ($folder and its $stamp), an interrupted
+ * undo ($undone and its $stamp), or else the newest in-place restore. That restore must have kept every volume, because
+ * volumes from different times would be inconsistent.
  */
 const CHOOSE = `folder=
 undone=
@@ -113,7 +113,10 @@ if [ -z "$folder" ]; then
   fi
 fi`;
 
-/** Prints what an undo would go back to, or fails with the reason why there is nothing; changes nothing. */
+/**
+ * Returns a read-only script that prints the timestamp of the restore that an undo would revert, or fails with the
+ * reason why there is none.
+ */
 export function undoCheckScript(volumesRoot: string): string {
   return script(`root=${quoted(volumesRoot)}
 ${CHOOSE}
@@ -121,8 +124,8 @@ echo "undo $stamp"`);
 }
 
 /**
- * Puts all volumes back to the data from before one restore in place. After an interrupted swap, the restored volumes
- * return to their folder, which stays proven; otherwise they are kept aside.
+ * Returns a script that reverts all volumes to their data from before an in-place restore. After an interrupted swap,
+ * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
  */
 export function undoScript(volumesRoot: string, moment: string): string {
   return script(`root=${quoted(volumesRoot)}
@@ -162,8 +165,8 @@ sync`);
 }
 
 /**
- * Removes folders that restores left: what was restored beside, and, for "all", what was kept aside. Nothing is removed
- * while a swap or an undo is half done: each of its folders may be needed to end it.
+ * Returns a script that removes the folders of `--beside` restores and, for "all", the old data that in-place restores
+ * kept. It refuses while a swap or an undo is unfinished, because any of those folders may be needed to finish it.
  */
 export function discardScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
   const aside = `for volume in ${each}; do
@@ -185,7 +188,7 @@ ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_PREFIX}"*; do
 done`);
 }
 
-/** Removes one restored folder; only one of ours. */
+/** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
 export function removeScript(folder: string): string {
   return script(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
 rm -rf ${quoted(folder)}`);

@@ -1,11 +1,11 @@
-/** Plans, restore points and reports, for people. */
+/** Formats restore plans, restore points and reports for the terminal. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { isLate, type RestoreReport } from "./report";
 import { recoveryTime, shortId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
 
 export interface ListedPoint {
   readonly point: RestorePoint;
-  /** Undefined when it was not asked for, null when the backup has none that can be read. */
+  /** The backup's manifest: undefined if it was not requested, null if it is missing or unreadable. */
   readonly manifest?: BackupManifest | null;
 }
 
@@ -66,7 +66,7 @@ export function formatProblems(problems: readonly RestoreProblem[]): string {
   ].join("\n");
 }
 
-/** At most this many of each list: the JSON report has all. */
+/** Maximum entries printed per list. The JSON report has all of them. */
 const SHOWN = 40;
 
 export function formatReport(report: RestoreReport, files: readonly string[]): string {

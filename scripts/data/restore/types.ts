@@ -1,81 +1,98 @@
-/** What a restore is made of: where it may begin, what was found on the nodes, and what it does. */
+/** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
 
 /** One backup that can be restored. */
 export interface RestorePoint {
-  /** restic's snapshot, 64 hex digits. */
+  /** The restic snapshot's id, as 64 hex digits. */
   readonly id: string;
-  /** When its run began to store it. What was committed before the run's dump is in it: its manifest says exactly. */
+  /** When the backup run began storing the snapshot. The data is slightly older: the manifest has the exact time. */
   readonly time: Date;
-  /** Absent: the base backup alone is restored. */
+  /** The stream to replay after the base backup. Absent if only the base backup is restored. */
   readonly replay?: Replay;
 }
 
-/** What is applied to a base backup to reach a later time. */
+/** The part of a stream (WAL and object versions) that is applied to a base backup to reach a later time. */
 export interface Replay {
   /** The stream's id. */
   readonly stream: string;
-  /** Run id of the base backup from which on the source is complete. The point may have a later one. */
+  /** Run id of the base backup from which the source is complete. The restore point may use a later base backup. */
   readonly base: string;
   /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
   readonly source:
     { readonly kind: "snapshot"; readonly id: string } | { readonly kind: "live"; readonly node: string };
-  /** Time of the source's mark when the point was chosen. The mark's LSN is read with the stream. */
+  /**
+   * Latest time that the source covered when the point was chosen. The corresponding LSN is read when the stream is
+   * fetched.
+   */
   readonly until: Date;
   /** The recovery point: what was committed up to this time is restored. Not after `until`. */
   readonly to: Date;
-  /** With a live source: the newest stream snapshot of the base backup, for its cluster snapshots. @default the base backup's */
+  /**
+   * For a live source: id of the newest stream snapshot, which supplies the cluster snapshots.
+   * @default use the base backup's
+   */
   readonly cluster?: string;
-  /** Size of the source, for the space estimate. @default unknown */
+  /** Size of the source in bytes, for the disk space estimate. @default unknown */
   readonly bytes?: number;
 }
 
 /** Where the repository is read: on the disk of an app node, or at the environment's S3 address. */
 export type RepositorySource = { readonly kind: "local"; readonly node: string } | { readonly kind: "s3" };
 
-/** `beside`: into a folder of its own, proven, and left there. `in-place`: then put in place of the data. `rehearse`: proven, then removed. */
+/**
+ * What happens to the data after it is restored to a separate folder and verified. `beside`: it stays there.
+ * `in-place`: it replaces the live data. `rehearse`: it is removed.
+ */
 export type RestoreMode = "beside" | "in-place" | "rehearse";
 
-/** Host volumes that a restore makes, by their name; each is a folder below the node's volumesRoot. */
+/** Names of the host volumes that a restore creates. Each is a folder in the node's volumesRoot. */
 export const RESTORED_VOLUMES: readonly string[] = STATEFUL_JOBS.map(hostVolume);
 
 export interface VolumeFacts {
   readonly name: string;
   readonly path: string;
   readonly state: "missing" | "empty" | "filled";
-  /** It is a file system of its own, which cannot be renamed. */
+  /** Whether the volume is a mount point, which cannot be renamed. */
   readonly mountPoint: boolean;
-  /** Containers and processes that have it open. */
+  /** Containers and processes that use the volume. */
   readonly usedBy: readonly string[];
 }
 
-/** One backup, where it was read, and what it holds: all that a restore is planned from. */
+/** A chosen restore point with its source and manifest, from which a restore is planned. */
 export interface RestoreRecord {
   readonly point: RestorePoint;
   readonly from: RepositorySource;
   readonly manifest: BackupManifest;
 }
 
-/** A folder that a restore made: `unfinished` is of no use, `proven` may be put in place. */
+/**
+ * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can be
+ * swapped in.
+ */
 export interface RestoredFolder {
   readonly path: string;
-  /** What follows RESTORE_PREFIX in its name. */
+  /** The part of the folder's name after RESTORE_PREFIX. */
   readonly shortId: string;
   readonly state: "unfinished" | "proven";
-  /** A swap of it has begun, and broke off: part of it may be in place, and nothing may be started on that mixture. */
+  /**
+   * Whether this folder's swap was interrupted. If so, the volumes may be inconsistent, and no job may start on them.
+   */
   readonly begun: boolean;
-  /** What it says of itself, so it is put in place without a repository. Absent where it is not proven, or says nothing that can be read. */
+  /**
+   * The folder's saved record, which allows a swap without the repository. Absent if the folder is unverified or the
+   * record is unreadable.
+   */
   readonly record?: RestoreRecord;
 }
 
-/** The run that works on a node, as it wrote itself down there. */
+/** The run that holds a node's restore lock, as recorded in the lock file. */
 export interface RunOwner {
   readonly run: string;
-  /** The operator's machine. */
+  /** Host name of the operator's machine. */
   readonly host: string;
-  /** ISO 8601. */
+  /** When the lock was acquired, in ISO 8601. */
   readonly since: string;
 }
 
@@ -83,34 +100,37 @@ export interface NodeFacts {
   readonly name: string;
   readonly volumesRoot: string;
   readonly freeBytes: number;
-  /** Programs that a restore needs and the node has not. */
+  /** Programs that a restore needs but the node lacks. */
   readonly missingPrograms: readonly string[];
   /** References of images that are not on the node yet. */
   readonly missingImages: readonly string[];
-  /** A repository of backups lies on its disk. */
+  /** Whether the node has a backup repository on its disk. */
   readonly hasRepository: boolean;
   readonly volumes: readonly VolumeFacts[];
   readonly restored: readonly RestoredFolder[];
-  /** What restores in place have kept of the data before them. */
+  /** Folders of old data that in-place restores and undos have kept. */
   readonly keptAside: readonly string[];
-  /** A way back (--undo) has begun, and broke off. */
+  /** Whether an `--undo` was started and has not finished. */
   readonly undoing: boolean;
-  /** Whose turn it is to change what restores keep there; undefined when it is nobody's. */
+  /** The run that holds the node's restore lock, if any. */
   readonly owner: RunOwner | undefined;
-  /** Containers of restores, but for the owner's. */
+  /** Restore containers that do not belong to the lock's holder. */
   readonly restoreContainers: readonly string[];
 }
 
 export interface UnreachableNode {
   readonly name: string;
-  /** Why it could not be asked. */
+  /** The error that prevented the node's inspection. */
   readonly silent: string;
 }
 
-/** Jobs of the app that write to its databases. A restore in place stops them, and only `--start` starts them again; in the order of their start. */
+/**
+ * The app jobs that write to the databases, in start order. An in-place restore stops them, and only `--start` restarts
+ * them.
+ */
 export const APP_JOBS: readonly string[] = [JOBS.api, JOBS.worker];
 
-/** A job of the data plane, or one of the app that writes to it, as Nomad has it. */
+/** The state of a data-plane or app job in Nomad. */
 export interface JobFacts {
   readonly id: string;
   readonly state: "running" | "stopped" | "absent";
@@ -118,18 +138,21 @@ export interface JobFacts {
   readonly node: string | undefined;
 }
 
-/** All that the planner knows. */
+/** The facts about nodes, jobs and backup size from which a restore is planned. */
 export interface RestoreFacts {
   readonly environment: string;
-  /** As its commands are typed, for sentences: "npm run gvfx --". */
+  /** Command prefix that runs the CLI, for messages: "npm run gvfx --". */
   readonly gvfx: string;
-  /** Holds the data, as the environment file says. */
+  /** Name of the data node, according to the environment file. */
   readonly dataNode: string;
   readonly nodes: readonly (NodeFacts | UnreachableNode)[];
-  /** Of the restore point: everything in it, and the objects alone. */
+  /** Total size of the restore point in bytes, including `objectBytes`. */
   readonly bytes: number;
   readonly objectBytes: number;
-  /** Undefined: Nomad was not asked, since nothing but a restore in place needs it. */
+  /**
+   * The jobs' states, or why they are unknown. Undefined unless the restore is in place, because only then is Nomad
+   * queried.
+   */
   readonly jobs: readonly JobFacts[] | { readonly unknown: string } | undefined;
 }
 
@@ -138,11 +161,11 @@ export interface RestoreRequest {
   readonly point: RestorePoint;
   readonly target: string;
   readonly from: RepositorySource;
-  /** The dead run whose work on the target this one takes over. */
+  /** Id of the dead run whose lock on the target this restore takes over. */
   readonly takeOver?: string;
 }
 
-/** What one step does. The order is the plan's. */
+/** One step of a restore plan. */
 export type RestoreStep =
   | { readonly kind: "pull"; readonly node: string; readonly images: readonly string[] }
   | {
@@ -166,18 +189,18 @@ export type RestoreStep =
 
 export interface RestorePlan {
   readonly request: RestoreRequest;
-  /** Whose confirmation its commands ask for. */
+  /** Name of the environment, which suggested commands pass to `--confirm`. */
   readonly environment: string;
-  /** A swap of this folder broke off: until it is ended, or undone, nothing may be started. */
+  /** Whether an earlier swap of this folder was interrupted. No job may start until it is finished or undone. */
   readonly begun: boolean;
-  /** Where it is restored to, on the target. */
+  /** The folder on the target node into which the data is restored. */
   readonly folder: string;
   readonly steps: readonly RestoreStep[];
-  /** What the operator should know before, and do after. */
+  /** Warnings and follow-up steps for the operator. */
   readonly notes: readonly string[];
 }
 
-/** What is wrong, why it matters, how to mend it. */
+/** A problem that blocks a restore, and its fix. */
 export interface RestoreProblem {
   readonly what: string;
   readonly fix: string;
@@ -187,17 +210,20 @@ export function isUnreachable(node: NodeFacts | UnreachableNode): node is Unreac
   return "silent" in node;
 }
 
-/** How restic shortens an id. */
+/** Returns a snapshot id's first eight digits, as restic prints it. */
 export function shortId({ id }: Pick<RestorePoint, "id">): string {
   return id.slice(0, 8);
 }
 
-/** The time whose state a point restores. */
+/** Returns the point in time to which a restore point recovers the data. */
 export function recoveryTime({ time, replay }: RestorePoint): Date {
   return replay?.to ?? time;
 }
 
-/** The command that puts what a request restores in place, whole: it may be pasted. @param gvfx as its commands are typed */
+/**
+ * Returns the complete command line that restores the requested point in place.
+ * @param gvfx command prefix that runs the CLI
+ */
 export function inPlaceCommand(
   gvfx: string,
   environment: string,
@@ -207,7 +233,7 @@ export function inPlaceCommand(
   return `${gvfx} data restore --in-place --snapshot ${shortId(point)}${time} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
 }
 
-/** The command that removes what restores left on a node. */
+/** Returns the command line that removes the folders that restores left on a node. */
 export function discardCommand(
   gvfx: string,
   environment: string,
@@ -217,10 +243,13 @@ export function discardCommand(
   return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--to ${node} --confirm ${environment}`;
 }
 
-/** Folders of restores on a node begin so; the rest is the point's restoreName. */
+/** Name prefix of a restore's folder on a node. The point's restoreName follows it. */
 export const RESTORE_PREFIX = "gvfx-restore-";
 
-/** The base backup's short id, and the target time: data that was verified for one time is never taken for another. */
+/**
+ * Names a restore by its base backup's short id and its target time, so that data verified for one time is never used
+ * for another.
+ */
 export function restoreName(point: Pick<RestorePoint, "id" | "replay">): string {
   return `${shortId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
 }

@@ -19,18 +19,23 @@ type BasePostgres = BackupManifest["postgres"];
 
 export interface Commit {
   readonly lsn: string;
-  /** ISO 8601, in microseconds. */
+  /** Commit time in ISO 8601, with microsecond precision. */
   readonly time: string;
 }
 
 export interface ReplayEnd {
-  /** Recovery stops after this record. Undefined: at the end of the base backup. */
+  /** LSN of the WAL record after which recovery stops. If undefined, it stops at the end of the base backup. */
   readonly lsn: string | undefined;
-  /** Undefined when nothing was committed between the base backup's start and the target. */
+  /**
+   * The last commit to replay. Undefined if nothing was committed between the base backup's start and the target time.
+   */
   readonly lastCommit: Commit | undefined;
 }
 
-/** @throws VerificationFailed when the fetched stream is not the chosen one, or ends before the target */
+/**
+ * Parses the fetched stream's mark (its latest time and LSN), and checks that the stream matches the base backup.
+ * @throws VerificationFailed if it is not the chosen stream, or ends before the target
+ */
 export function parseMark(texts: { identity: string; mark: string }, replay: Replay, base: BasePostgres): StreamMark {
   const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
   const mark = streamMarkSchema.safeParse(parseJson(texts.mark)).data;
@@ -46,7 +51,10 @@ export function parseMark(texts: { identity: string; mark: string }, replay: Rep
   return mark;
 }
 
-/** Reads pg_waldump's lines. Prints the last commit up to $TARGET, then the next commit or how pg_waldump ended. */
+/**
+ * An awk program that reads pg_waldump's output. It prints the last commit up to $TARGET, then the next commit or
+ * pg_waldump's exit status.
+ */
 const FIND_COMMITS = `$1 == "status" { end = $0; exit }
 match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
   words = split(substr($0, RSTART, RLENGTH), word, " ")
@@ -59,8 +67,8 @@ match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
 END { if (last != "") print "last " last; print end }`;
 
 /**
- * Moves the stream's segments into pg_wal, and reads them from the base backup's checkpoint up to the target or the mark.
- * pg_waldump checks each record's CRC and its link to the previous one.
+ * Returns a script that moves the stream's segments into pg_wal, and scans them from the base backup's checkpoint up to
+ * the target time or the stream's end. pg_waldump checks each record's CRC and its link to the previous one.
  */
 export function scanWalScript(
   image: string,
@@ -85,8 +93,9 @@ docker run --rm ${RUN_LABEL} --log-driver none --network none --env TZ=UTC --env
 }
 
 /**
- * @param lines of scanWalScript
- * @throws VerificationFailed unless the WAL is unbroken up to a commit after the target, or up to the mark
+ * Determines where recovery must stop.
+ * @param lines output of scanWalScript
+ * @throws VerificationFailed unless the WAL is continuous up to a commit after the target, or up to the stream's end
  */
 export function parseReplayEnd(lines: readonly string[], base: BasePostgres, mark: StreamMark, to: Date): ReplayEnd {
   const [lastCommit, next] = ["last", "next"].map((word): Commit | undefined => {

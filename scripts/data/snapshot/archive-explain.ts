@@ -1,11 +1,14 @@
-/** Why a file cannot be opened as a zip archive, for people. */
+/** Explains to the operator why a file cannot be opened as a zip archive. */
 import type { FileHandle } from "node:fs/promises";
 import { SnapshotError, type Problem } from "./types";
 
 const LOCAL_HEADER = 0x04034b50;
 const AGAIN = "Export again (gvfx data export), or copy the file again and compare its SHA-256 with the original's";
 
-/** @param error what yauzl says of it */
+/**
+ * Converts a failure to open a zip file into a SnapshotError with a diagnosis and a fix.
+ * @param error the error that yauzl threw
+ */
 export async function unreadable(path: string, handle: FileHandle, size: number, error: Error): Promise<SnapshotError> {
   return new SnapshotError(path, await explain(handle, size, error));
 }

@@ -1,4 +1,4 @@
-/** Whether the parts of a zip file fit each other and fill it without a gap. */
+/** Checks that a zip file's headers, data and directory are consistent, and cover the file without gaps or overlaps. */
 import type { FileHandle } from "node:fs/promises";
 import type { Entry, LocalFileHeader } from "yauzl";
 import type { Problem } from "./types";
@@ -26,7 +26,10 @@ async function bytes(handle: FileHandle, position: number, length: number): Prom
   return buffer.subarray(0, bytesRead);
 }
 
-/** The records behind the directory: its size, its place and its count, and that nothing stands between. */
+/**
+ * Checks the zip end records against the central directory's actual size, offset and entry count, and that no bytes lie
+ * between them.
+ */
 export async function tailProblems(
   handle: FileHandle,
   size: number,
@@ -90,7 +93,10 @@ export async function tailProblems(
   return problems;
 }
 
-/** @param spans sorted by place */
+/**
+ * Checks that the zip members are contiguous, and that their headers and data descriptors match the central directory.
+ * @param spans sorted by file offset
+ */
 export async function layoutProblems(
   handle: FileHandle,
   spans: readonly Span[],
@@ -135,7 +141,7 @@ export async function layoutProblems(
   return problems;
 }
 
-/** What the header in front of a member's data says otherwise than the directory. */
+/** Lists the fields in which a member's local header differs from the central directory. */
 function headerDifferences({ entry, local }: Span): string[] {
   const found: string[] = [];
   const check = (what: string, inHeader: number, inDirectory: number): void => {
@@ -148,7 +154,7 @@ function headerDifferences({ entry, local }: Span): string[] {
   check("compression", local.compressionMethod, entry.compressionMethod);
   check("time", local.lastModFileTime, entry.lastModFileTime);
   check("date", local.lastModFileDate, entry.lastModFileDate);
-  // Written before the data were known: then the record behind the data says it.
+  // A streamed member's header is written before its CRC and sizes are known. The data descriptor holds them instead.
   const streamed = (entry.generalPurposeBitFlag & HAS_DESCRIPTOR) !== 0;
   const known = (value: number, inDirectory: number): boolean =>
     value === inDirectory || (streamed && value === 0) || value === UNKNOWN_32;
@@ -160,7 +166,10 @@ function headerDifferences({ entry, local }: Span): string[] {
   return found;
 }
 
-/** The length of the record behind a member's data: with or without its signature, of 32 or of 64 bits. Undefined: it is none. */
+/**
+ * Returns the length of the data descriptor that follows a member's data, or undefined if it is invalid. A descriptor
+ * has an optional signature, and 32-bit or 64-bit sizes.
+ */
 async function descriptorLength(
   handle: FileHandle,
   entry: Entry,
@@ -176,7 +185,7 @@ async function descriptorLength(
     const number = (offset: number): number =>
       wide ? Number(record.readBigUInt64LE(offset)) : record.readUInt32LE(offset);
     if (signed && record.readUInt32LE(0) !== DESCRIPTOR) continue;
-    // Convex's own library streams a member whose sizes it says in the directory alone.
+    // Convex's zip library streams members whose sizes appear only in the central directory.
     const isSize = (value: number, size: number): boolean => value === size || (!wide && value === UNKNOWN_32);
     if (
       record.readUInt32LE(at) === entry.crc32 &&

@@ -1,7 +1,6 @@
 /**
- * The zip file around a snapshot. yauzl reads the central directory; here every
- * byte of the file is accounted for: a member's header against the directory, no
- * byte between members, behind the last or after the end.
+ * Opens a snapshot's zip file. yauzl reads the central directory, and this module accounts for every byte: each local
+ * header must match the directory, and no stray bytes may appear between or after the records.
  */
 import { open, type FileHandle } from "node:fs/promises";
 import type { Readable } from "node:stream";
@@ -11,23 +10,23 @@ import { unreadable } from "./archive-explain";
 import type { Problem } from "./types";
 import { SnapshotError } from "./types";
 
-/** One file inside the archive, as the central directory has it. */
+/** A file in the zip archive, as described by the central directory. */
 export interface Member {
   readonly name: string;
   readonly compressed: boolean;
   readonly crc32: number;
   readonly compressedBytes: number;
-  /** Uncompressed. */
+  /** Uncompressed size in bytes. */
   readonly bytes: number;
-  /** Offset of its first data byte. */
+  /** File offset of the member's first data byte. */
   readonly start: number;
 }
 
 export interface Archive {
   readonly path: string;
-  /** Of the whole file. */
+  /** Size of the zip file in bytes. */
   readonly bytes: number;
-  /** In the file's order. */
+  /** The usable members, in file order. */
   readonly members: readonly Member[];
   readonly problems: readonly Problem[];
   readonly handle: FileHandle;
@@ -38,7 +37,10 @@ const STORED = 0;
 const DEFLATED = 8;
 const ENCRYPTED = 1;
 
-/** @throws SnapshotError when it is no zip file, is cut off, or its directory cannot be read */
+/**
+ * Opens a zip file and checks its structure.
+ * @throws SnapshotError if it is not a zip file, is truncated, or has an unreadable directory
+ */
 export async function openArchive(path: string): Promise<Archive> {
   const handle = await open(path, "r").catch((error: NodeJS.ErrnoException) => {
     throw SnapshotError.inaccessible(
@@ -91,7 +93,8 @@ export async function openArchive(path: string): Promise<Archive> {
             start: local.fileDataStart,
           });
       }
-      // Where a header could not be read, what belongs to whom is not known, and the damage is named already.
+      // Skip the layout check if a header was unreadable: member boundaries are then unknown, and the damage is already
+      // reported.
       if (spans.length === entries.length) problems.push(...(await layoutProblems(handle, spans, directoryStart)));
       return { path, bytes: stat.size, members, problems, handle, close: () => handle.close() };
     } finally {
@@ -111,7 +114,7 @@ function unusable(entry: yauzl.Entry): string | undefined {
   return unixType === 0xa ? "it is a symbolic link" : undefined;
 }
 
-/** Reads through our handle, which outlives yauzl's reader. */
+/** Lets yauzl read from an existing file handle, which stays open when yauzl closes the reader. */
 class HandleReader extends yauzl.RandomAccessReader {
   constructor(private readonly handle: FileHandle) {
     super();
@@ -126,7 +129,7 @@ class HandleReader extends yauzl.RandomAccessReader {
     position: number,
     callback: (error: Error | null, bytesRead?: number) => void,
   ): void {
-    // A damaged directory can point to anywhere.
+    // A damaged directory can contain any offset.
     if (!Number.isSafeInteger(position) || position < 0)
       return callback(new Error(`it points to byte ${position} of the file, which cannot be`));
     this.handle.read(buffer, offset, length, position).then(
@@ -144,7 +147,7 @@ async function readDirectory(path: string, handle: FileHandle, size: number) {
   try {
     const options = { autoClose: false, strictFileNames: true, validateEntrySizes: false };
     const zip = await yauzl.fromRandomAccessReaderPromise(new HandleReader(handle), size, options);
-    const cursor = (): number => zip.readEntryCursor as unknown as number; // the types call the offset a boolean
+    const cursor = (): number => zip.readEntryCursor as unknown as number; // yauzl's type declarations wrongly call this offset a boolean.
     const directoryStart = cursor();
     const entries: yauzl.Entry[] = [];
     for await (const entry of zip.eachEntry()) entries.push(entry);

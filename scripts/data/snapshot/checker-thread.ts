@@ -1,4 +1,4 @@
-/** A thread of checkers.ts. */
+/** Entry point of the worker threads that checkers.ts starts to validate blocks of documents. */
 import { parentPort } from "node:worker_threads";
 import type { ThreadAnswer, ThreadQuestion } from "./checkers";
 import { LineChecker } from "./line-checker";

@@ -1,7 +1,6 @@
 /**
- * Who checks the blocks of a table: this thread, or a few others when there is much
- * to do. Inflating runs in Node's own threads; scanning and hashing are ours, and one
- * thread of them is slower than the inflating.
+ * Validates a table's blocks of lines, on the main thread or, for large snapshots, on worker threads. Decompression
+ * runs in Node's thread pool, and a single thread cannot scan and hash fast enough to keep up with it.
  */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
@@ -12,21 +11,26 @@ import { LineChecker, type BlockResult, type CheckerTotals } from "./line-checke
 import type { Block } from "./lines";
 
 export interface Checkers {
-  /** How many blocks may wait at once. */
+  /** Maximum number of blocks that may be pending at once. */
   readonly atOnce: number;
-  /** Takes the block's memory, and gives it back with the result. */
+  /** Validates a block. Takes ownership of its buffer, and returns the buffer with the result. */
   check(block: Block): Promise<{ readonly result: BlockResult; readonly buffer: Buffer }>;
-  /** What was summed since the last call. */
+  /** Returns the digests and number counts accumulated since the previous call, and resets them. */
   totals(): Promise<readonly CheckerTotals[]>;
   close(): Promise<void>;
 }
 
-/** Below this, starting threads takes longer than the checking. */
+/** Below this data size, starting worker threads takes longer than the validation itself. */
 const THREADS_FROM_BYTES = 48 * 1024 * 1024;
-/** More do not help: one thread inflates a table, at about twice the speed of one that checks. */
+/**
+ * More threads would not help: one thread decompresses a table, only about twice as fast as one thread validates it.
+ */
 const MOST_THREADS = 3;
 
-/** @param bytes how much there is to check, uncompressed */
+/**
+ * Creates a main-thread or multi-threaded checker, depending on the data size.
+ * @param bytes uncompressed size of the data to validate
+ */
 export function checkersFor(bytes: number): Checkers {
   return bytes < THREADS_FROM_BYTES
     ? new OwnChecker()
@@ -48,7 +52,7 @@ export class OwnChecker implements Checkers {
   async close(): Promise<void> {}
 }
 
-/** What a thread answers to a block, or to null: the question for the sums. */
+/** A worker thread's response: a block's result, or the accumulated totals if the request was null. */
 export type ThreadAnswer =
   { readonly result: BlockResult; readonly buffer: ArrayBuffer } | { readonly totals: CheckerTotals };
 export type ThreadQuestion = { readonly buffer: ArrayBuffer; readonly length: number } | null;
@@ -85,14 +89,14 @@ export class ThreadCheckers implements Checkers {
   }
 }
 
-/** A thread answers in the order in which it is asked. */
+/** A worker thread that validates blocks, and responds to requests in order. */
 class Thread {
   private readonly worker: Worker;
   private readonly waiting: { resolve: (answer: ThreadAnswer) => void; reject: (error: Error) => void }[] = [];
   private dead: Error | undefined;
 
   constructor(code: string) {
-    // A small young generation: the thread makes little that lasts.
+    // A small young generation suffices, because the thread allocates few long-lived objects.
     this.worker = new Worker(code, {
       eval: true,
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 },
@@ -121,7 +125,10 @@ class Thread {
 
 let compiled: string | undefined;
 
-/** Compiled when first needed, as every entry of this repository is (scripts/bundle.cjs): it is never stale, and needs no file of its own beside the bundle. */
+/**
+ * Returns the worker thread's code, bundled on first use like every entry point (scripts/bundle.cjs). It is therefore
+ * never stale, and needs no separate build output.
+ */
 function threadCode(): string {
   if (compiled === undefined) {
     // oxlint-disable-next-line typescript/no-require-imports -- loaded only where threads are used

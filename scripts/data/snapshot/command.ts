@@ -1,4 +1,7 @@
-/** `gvfx data validate` and `gvfx data diff`: snapshots by themselves, against each other, and against a running Convex. */
+/**
+ * `gvfx data validate` and `gvfx data diff`: check a snapshot offline, or compare it with another snapshot or a running
+ * Convex.
+ */
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
@@ -22,14 +25,17 @@ interface ValidateFlags {
   readonly acceptMixedNumbers: boolean;
 }
 
-/** @param environment is read only where a running Convex is asked */
+/**
+ * Builds the validate and diff commands.
+ * @param environment called only for `--against`
+ */
 export function snapshotCommands(environment: () => Environment, io: SnapshotCommandDependencies = {}): Command[] {
   const run = createActionFactory(environment, io, {
     explain,
     interrupt: { result: "Interrupted; nothing was changed." },
   });
   const convexOf = ({ signal, say, progress }: CommandContext) => ({ signal, say, progress, access: io.access });
-  /** A file that was read and is bad is an answer, not a failure to get one. */
+  /** Runs `work`, and reports a corrupt snapshot as a failed check (exit code 1) instead of an error. */
   const read = async ({ printResult }: CommandContext, work: () => Promise<number>): Promise<number> => {
     try {
       return await work();

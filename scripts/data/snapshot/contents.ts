@@ -1,20 +1,20 @@
-/** A member's uncompressed bytes, as they stream; its CRC-32 and size are checked by the time the last is handed on. */
+/** Streams a zip member's uncompressed bytes, and verifies its CRC-32 and size. */
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { crc32, createInflateRaw, inflateRaw, type InflateRaw } from "node:zlib";
 import type { Archive, Member } from "./archive";
 import { SnapshotError } from "./types";
 
-/** Below this a member is read in one piece: streams cost more than its bytes. */
+/** A member up to this compressed size is read in one call, because setting up streams would cost more. */
 const AT_ONCE_BYTES = 256 * 1024;
-/** Read from the file in pieces of this size. */
+/** Size of each read from the zip file. */
 const READ_BYTES = 256 * 1024;
-/** Handed on in pieces of this size: large enough that changing threads costs little, small enough for flat memory. */
+/** Size of each decompressed chunk: large enough to amortize thread switches, small enough to bound memory use. */
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * A member's bytes.
- * @throws SnapshotError at the end or where it breaks, when they are not what the archive's directory says
+ * Yields a zip member's uncompressed bytes in chunks.
+ * @throws SnapshotError if the data is corrupt, or its size or CRC-32 does not match the central directory
  */
 export async function* contents(archive: Archive, member: Member, signal?: AbortSignal): AsyncGenerator<Buffer> {
   const damaged = (what: string): SnapshotError =>
@@ -68,7 +68,10 @@ async function* atOnce(
   yield buffer;
 }
 
-/** A part of the file. Not a stream of the handle: destroying one would close the handle, which other members are read by. */
+/**
+ * Reads a byte range of the zip file in chunks. A read stream is avoided, because destroying it would close the shared
+ * file handle.
+ */
 async function* pieces(archive: Archive, start: number, length: number): AsyncGenerator<Buffer> {
   for (let at = 0; at < length;) {
     const piece = Buffer.allocUnsafe(Math.min(READ_BYTES, length - at));

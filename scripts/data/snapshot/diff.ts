@@ -1,4 +1,4 @@
-/** What two snapshots have otherwise, document by document. */
+/** Compares two snapshots, document by document. */
 import { silentProgress, type ProgressStep } from "../../command/progress";
 import { contents } from "./contents";
 import { MultisetDigest } from "./digest";
@@ -11,17 +11,20 @@ import { storageRow } from "./storage-row";
 import { SnapshotError, type DiffKind, type SnapshotOptions, type TableDiff } from "./types";
 
 export interface DiffOptions extends SnapshotOptions {
-  /** Documents named for each table. @default 10 */
+  /** Maximum number of differing documents listed per table. @default 10 */
   readonly samples?: number;
-  /** Slots of the table of ids at most: fewer make more passes over the data. For tests. @default what 64 MiB hold */
+  /**
+   * Maximum size of the id hash table, for tests. Fewer slots need more passes over the data.
+   * @default as many as fit in 64 MiB
+   */
   readonly mostSlots?: number;
 }
 
 /**
- * Compares every table, and the stored files as table "_storage". Documents are compared byte by byte (by their
- * SHA-256), in any order. Tables that only one of them has count as empty in the other.
- * @returns all tables by name, the equal ones as well
- * @throws SnapshotError when one of them is no sound snapshot
+ * Compares every table of two snapshots, and their stored files as the table "_storage". Documents are compared by
+ * SHA-256, regardless of order. A table that one snapshot lacks counts as empty there.
+ * @returns a diff for every table, including identical ones, sorted by name
+ * @throws SnapshotError if either snapshot is invalid
  */
 export async function diffSnapshots(a: string, b: string, options: DiffOptions = {}): Promise<TableDiff[]> {
   const first = await openSnapshot(a);
@@ -69,7 +72,10 @@ interface Comparing {
   readonly mostSlots: number | undefined;
 }
 
-/** Ids of the first go into a table with their documents' hashes; those of the second take them out again; what is left was removed. */
+/**
+ * Diffs one table. The first snapshot's ids and document hashes go into a hash table, and the second snapshot's ids are
+ * marked in it. Ids left unmarked were removed.
+ */
 class TableComparison {
   private readonly samples: { id: string; kind: DiffKind }[] = [];
   private added = 0;
@@ -87,11 +93,12 @@ class TableComparison {
     const ids = new IdTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
     await this.pass(ids, digests);
-    // The digests cover every document. Further passes only name differences, and their number grows with the table.
+    // The digests cover every document, so equal tables need no further passes. Those only identify differences, and a
+    // larger table needs more of them.
     const isEqual = digests[0].hex() === digests[1].hex();
     if (!isEqual) while (ids.nextPart()) await this.pass(ids, undefined);
     const { table, added, removed, changed, samples } = this;
-    // Hashes in the table of ids are shortened to 64 bits; the digests are not.
+    // The id table truncates hashes to 64 bits, so it can miss a difference that the full digests detect.
     if (added + removed + changed === 0 && !isEqual)
       throw new SnapshotError(this.second.path, {
         place: table,
@@ -123,7 +130,7 @@ class TableComparison {
     });
     const left = ids.unmarked();
     this.removed += left;
-    // Their names are in the first snapshot only; it is read again as far as is needed.
+    // Only the first snapshot has the ids of removed documents, so read it again to collect samples.
     let wanted = Math.min(left, this.options.samples - this.samples.length);
     if (wanted <= 0) return;
     await this.each(this.first, new MultisetDigest(), (fingerprint, id) => {
@@ -172,7 +179,10 @@ class TableComparison {
     await eachLine(contents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
   }
 
-  /** What makes a stored file the same: its row without the order of its fields, and the bytes in the archive. */
+  /**
+   * Returns the text by which stored files are compared: the row's fields in a fixed order, plus the content's CRC-32
+   * and size.
+   */
   private storedFile(snapshot: OpenedSnapshot, line: string): string {
     const row = storageRow(line);
     if (typeof row === "string")

@@ -1,12 +1,13 @@
 /**
- * A digest of a set of lines that does not depend on their order: the sum, modulo
- * 2^256, of the lines' SHA-256. Two exports may list the same documents in another
- * order; a changed, missing or repeated line changes the sum.
+ * An order-independent digest of lines: the sum of their SHA-256 hashes modulo 2^256. Two exports may list the same
+ * documents in different orders, while a changed, missing or repeated line changes the sum.
  */
 import { hash } from "node:crypto";
 
 const LANES = 8;
-/** A lane is a double: it holds sums of 32-bit numbers exactly up to 2^53, so carries wait for 2^20 lines. */
+/**
+ * Each lane is a double, which sums 32-bit words exactly up to 2^53, so carries are propagated only every 2^20 lines.
+ */
 const CARRY_EVERY = 2 ** 20;
 const LANE = 2 ** 32;
 
@@ -14,9 +15,9 @@ export class MultisetDigest {
   private readonly lanes = new Float64Array(LANES);
   private pending = 0;
 
-  /** Adds bytes; `high` and `low` then begin their SHA-256. */
+  /** Adds a line to the digest, and sets `high` and `low` to the first 64 bits of its SHA-256. */
   add(bytes: Uint8Array | string): void {
-    // As a string: a Buffer for each line costs more than the hash itself.
+    // Get the hash as a string: allocating a Buffer per line costs more than the hashing.
     const sum = hash("sha256", bytes, "binary");
     const { lanes } = this;
     for (let lane = 0, at = 0; lane < LANES; lane++, at += 4) {
@@ -33,9 +34,9 @@ export class MultisetDigest {
     if (++this.pending === CARRY_EVERY) this.carry();
   }
 
-  /** The first 32 bits of the SHA-256 of what was added last. */
+  /** First 32 bits of the most recently added line's SHA-256. */
   high = 0;
-  /** The next 32 bits. */
+  /** Second 32 bits of the most recently added line's SHA-256. */
   low = 0;
 
   private carry(): void {
@@ -48,20 +49,20 @@ export class MultisetDigest {
     this.pending = 0;
   }
 
-  /** Adds what another digest has summed, for example in another thread. */
+  /** Merges the sum of another digest, such as a worker thread's. */
   addSum(lanes: Float64Array): void {
     this.carry();
     for (let lane = 0; lane < LANES; lane++) this.lanes[lane] += lanes[lane];
     this.carry();
   }
 
-  /** For `addSum`. */
+  /** Returns a copy of the current sum, which another digest can merge with `addSum`. */
   sum(): Float64Array {
     this.carry();
     return this.lanes.slice();
   }
 
-  /** 64 hexadecimal digits. */
+  /** Returns the digest as 64 hex digits. */
   hex(): string {
     this.carry();
     return Array.from(this.lanes, (lane) => lane.toString(16).padStart(8, "0")).join("");

@@ -1,33 +1,30 @@
 /**
- * Which ids were seen, in typed arrays: 8 bytes for each (16 with a value), where a
- * Set of strings takes more than 100. An id is kept as a fingerprint of 64 bits. Two
- * ids may share one, if rarely (one chance in a million among five million ids), so
- * a fingerprint that comes twice is a suspicion, which the caller clears with the
- * ids themselves.
+ * A compact hash set of document ids. It uses typed arrays and 8 bytes per id (16 with a value), where a Set of strings
+ * needs more than 100. Ids are stored as 64-bit fingerprints, which can collide (one chance in a million among five
+ * million ids), so the caller must confirm a duplicate with the real ids.
  *
- * When there are more ids than the memory is meant for, the table keeps half of them
- * (by a bit of the fingerprint) and says so: the caller reads the data again for the
- * other half. Memory stays flat, time grows.
+ * At its memory limit, the table splits the ids by one fingerprint bit and keeps one partition. The caller reads the
+ * data again for each remaining partition, so memory stays bounded at the cost of time.
  */
 
-/** Slots to begin with. */
+/** Initial capacity of the hash table. */
 const FIRST_SLOTS = 2 ** 14;
-/** Filled further, chains grow long. */
+/** Maximum load factor. Above it, probe sequences become long. */
 const FULLEST = 0.7;
-/** 5.8 million ids in 64 MiB: 1 GiB of small documents (200 bytes) has 5.4 million, so one pass is enough for it. */
+/** Holds 5.8 million ids in 64 MiB. That is one pass for 1 GiB of small documents (200 bytes each, 5.4 million). */
 const MOST_SLOTS = 2 ** 23;
 
 export interface IdTableOptions {
-  /** Whether each id carries a value of 64 bits: twice the memory, so half as many ids at once. */
+  /** Whether each id carries a 64-bit value. This doubles the memory per id, and halves the ids per pass. */
   readonly values?: boolean;
-  /** @default what 64 MiB hold */
+  /** Maximum number of slots. @default as many as fit in 64 MiB */
   readonly mostSlots?: number;
 }
 
-/** The slot where the search begins, before the mask: bits that do not choose the part. */
+/** Returns the first slot to probe, before masking. It avoids the low bits of `high`, which select the partition. */
 const slotOf = (high: number, low: number): number => low ^ (high >>> 3);
 
-/** 64 bits for an id. `low` is never 0, which marks an empty slot. */
+/** A 64-bit hash of a document id. `low` is never 0, because 0 marks an empty slot. */
 export class Fingerprint {
   high = 0;
   low = 1;
@@ -54,18 +51,18 @@ export type Seen = "new" | "again" | "elsewhere";
 export class IdTable {
   private ids!: Uint32Array;
   private values: Uint32Array | undefined;
-  /** Of those with values: whether the other side had it too. */
+  /** One flag per slot, set by `mark`. Allocated only if the table has values. */
   private marks: Uint8Array | undefined;
   private slots = 0;
   private filled = 0;
-  /** Of the slot that `add` or `find` met last. */
+  /** Index of the slot that the last `add` or `find` reached. */
   private slot = -1;
   private readonly withValues: boolean;
   private readonly mostSlots: number;
-  /** The table keeps ids whose fingerprint has `part` in the lowest bits of `mask`. */
+  /** The current partition holds the ids for which `(high & mask) === part`. */
   private mask = 0;
   private part = 0;
-  /** Halves that were left for later passes; one of them may be halved again when its turn comes. */
+  /** Partitions deferred to later passes. Each may be split again during its own pass. */
   private readonly left: { readonly mask: number; readonly part: number }[] = [];
 
   constructor({ values = false, mostSlots }: IdTableOptions = {}) {
@@ -74,12 +71,12 @@ export class IdTable {
     this.withRoom(Math.min(FIRST_SLOTS, this.mostSlots));
   }
 
-  /** How many ids it holds. */
+  /** Number of ids stored for the current partition. */
   get size(): number {
     return this.filled;
   }
 
-  /** Empties the table for ids that it has not held yet. @returns false when it held them all: there is nothing more to read */
+  /** Clears the table and switches to the next deferred partition. Returns false if none is left. */
   nextPart(): boolean {
     const next = this.left.pop();
     if (next === undefined) return false;
@@ -88,7 +85,9 @@ export class IdTable {
     return true;
   }
 
-  /** "again": this fingerprint is there. "elsewhere": it belongs to another part. */
+  /**
+   * Adds a fingerprint. Returns "again" if it was already present, or "elsewhere" if it belongs to another partition.
+   */
   add(high: number, low: number): Seen {
     const seen = this.find(high, low);
     if (seen !== "new") return seen;
@@ -103,7 +102,7 @@ export class IdTable {
     return "new";
   }
 
-  /** Like `add`, and adds nothing: "new" says that it is not there. */
+  /** Looks up a fingerprint without adding it. Returns "new" if it is absent. */
   find(high: number, low: number): Seen {
     if ((high & this.mask) !== this.part) return "elsewhere";
     const { ids } = this;
@@ -120,30 +119,30 @@ export class IdTable {
     return "new";
   }
 
-  /** Sets the value of the id that was met last. */
+  /** Sets the value of the most recently added or found id. */
   set(high: number, low: number): void {
     this.values![2 * this.slot] = high;
     this.values![2 * this.slot + 1] = low;
   }
 
-  /** Whether the id that was met last has this value. */
+  /** Returns whether the most recently added or found id has this value. */
   has(high: number, low: number): boolean {
     return this.values![2 * this.slot] === high >>> 0 && this.values![2 * this.slot + 1] === low >>> 0;
   }
 
-  /** Marks the id that was met last. @returns false when it was marked already */
+  /** Marks the most recently added or found id. Returns false if it was already marked. */
   mark(): boolean {
     const fresh = this.marks![this.slot] === 0;
     this.marks![this.slot] = 1;
     return fresh;
   }
 
-  /** Whether the id that was met last is marked. */
+  /** Returns whether the most recently added or found id is marked. */
   marked(): boolean {
     return this.marks![this.slot] === 1;
   }
 
-  /** How many ids are not marked. */
+  /** Counts the unmarked ids. */
   unmarked(): number {
     return this.filled - this.marks!.reduce((sum, mark) => sum + mark, 0);
   }
@@ -165,7 +164,10 @@ export class IdTable {
     } else this.rehash(2 * this.slots);
   }
 
-  /** Through a copy of what stays, not beside the old table: that one is let go before the new one is made. */
+  /**
+   * Rebuilds the table from a compact copy of the retained entries, so that the old and new tables are not needed at
+   * the same time.
+   */
   private rehash(slots: number): void {
     const stays = (slot: number): boolean =>
       this.ids[2 * slot + 1] !== 0 && (this.ids[2 * slot] & this.mask) === this.part;

@@ -1,4 +1,7 @@
-/** Checks blocks of documents.jsonl. It holds no more than sums, so several may share a table's blocks, each in a thread. */
+/**
+ * Validates blocks of lines from documents.jsonl. A checker keeps only mergeable totals, so several threads can share
+ * one table.
+ */
 import { MultisetDigest } from "./digest";
 import { Fingerprint } from "./id-table";
 import { linesOf, type Block } from "./lines";
@@ -7,18 +10,18 @@ import { LISTED } from "./problems";
 import { DocumentScanner } from "./scanner";
 
 export interface LineProblem {
-  /** In the block, from 1. */
+  /** Line number within the block, starting at 1. */
   readonly line: number;
   readonly what: string;
-  /** The same for problems that are counted together. */
+  /** Grouping key: problems of the same kind are counted together. */
   readonly kind: string;
-  /** So many more of the kind in this block. */
+  /** Number of further, unlisted problems of this kind in the block. */
   more: number;
 }
 
 export interface BlockResult {
   readonly lines: number;
-  /** Fingerprints of the block's ids: high and low, in turn. */
+  /** Fingerprints of the block's ids, as alternating high and low words. */
   readonly ids: Uint32Array<ArrayBuffer>;
   readonly problems: readonly LineProblem[];
 }
@@ -28,7 +31,7 @@ export interface CheckerTotals {
   readonly numbers: readonly FieldNumbers[];
 }
 
-/** Of a Convex id: a table number of 1 to 5 bytes, 16 bytes of its own and 2 of check, in base 32. */
+/** Matches a Convex id: base 32 of a table number (1 to 5 bytes), 16 id bytes and a 2-byte checksum. */
 const ID = /^[0-9a-z]{31,37}$/;
 const [SHORTEST_ID, LONGEST_ID] = [31, 37];
 

@@ -1,12 +1,12 @@
-/** Lines of a stream of bytes, handed on in blocks of whole lines: no object for each line. */
+/** Splits a byte stream into blocks of complete lines, without allocating an object per line. */
 
-/** A document of Convex has at most 1 MiB; its text in JSON can be six times that. What is longer is no document. */
+/** Upper bound on a valid line. A Convex document is at most 1 MiB, and its JSON can be six times as large. */
 export const LONGEST_LINE_BYTES = 16 * 1024 * 1024;
-/** Large enough that handing one to another thread costs little, small enough that a handful of them is no memory. */
+/** Large enough to amortize the transfer to a worker thread, and small enough that a few blocks use little memory. */
 export const BLOCK_BYTES = 768 * 1024;
 const NEWLINE = 10;
 
-/** A line that is too long to be one. */
+/** Thrown when a line is too long to be a Convex document. */
 export class LineTooLong extends Error {
   constructor() {
     super(`a line has more than ${LONGEST_LINE_BYTES} bytes`);
@@ -15,13 +15,14 @@ export class LineTooLong extends Error {
 
 export interface Block {
   readonly buffer: Buffer;
-  /** So many bytes of it are whole lines; the last of them is a newline. */
+  /** Number of bytes in `buffer` that hold complete lines, including the final newline. */
   readonly length: number;
 }
 
 /**
- * Blocks of whole lines. A newline is added to a last line that has none.
- * @param buffer gives the memory of a next block, at least so large; the block's consumer owns it from then on
+ * Regroups a stream's chunks into blocks of complete lines. Adds a newline to the last line if it has none.
+ * @param buffer allocates at least the given number of bytes for the next block. The block's consumer then owns that
+ * memory
  */
 export async function* lineBlocks(
   chunks: AsyncIterable<Buffer>,
@@ -29,7 +30,7 @@ export async function* lineBlocks(
 ): AsyncGenerator<Block> {
   let block = buffer(BLOCK_BYTES);
   let filled = 0;
-  /** Behind the last newline of what is filled. */
+  /** Offset just after the last newline in the current block. */
   let whole = 0;
   for await (const chunk of chunks) {
     if (filled + chunk.length + 1 > block.length) {
@@ -49,7 +50,7 @@ export async function* lineBlocks(
   if (filled > 0) yield { buffer: block, length: filled };
 }
 
-/** Calls `onLine` for each line of a block; `buffer[end]` is its newline. @returns how many lines there were */
+/** Calls `onLine` for each line of a block, where `buffer[end]` is the newline. Returns the number of lines. */
 export function linesOf({ buffer, length }: Block, onLine: (start: number, end: number, line: number) => void): number {
   let line = 0;
   for (let start = 0; start < length;) {
@@ -60,7 +61,7 @@ export function linesOf({ buffer, length }: Block, onLine: (start: number, end: 
   return line;
 }
 
-/** Calls `onLine` for each line of a stream, numbered from 1. @returns how many lines there were */
+/** Calls `onLine` for each line of a stream, numbered from 1. Returns the number of lines. */
 export async function eachLine(
   chunks: AsyncIterable<Buffer>,
   onLine: (buffer: Buffer, start: number, end: number, line: number) => void,

@@ -1,4 +1,4 @@
-/** Sorts an archive's members by their paths, in the layout of `convex export`. */
+/** Classifies a zip archive's members by path, according to the layout of `convex export`. */
 import type { Archive, Member } from "./archive";
 import type { Problem } from "./types";
 
@@ -9,21 +9,23 @@ export const STORAGE_DOCUMENTS = `${STORAGE}/documents.jsonl`;
 export interface SnapshotMembers {
   readonly tables: ReadonlyMap<string, Member>;
   readonly schemas: ReadonlyMap<string, Member>;
-  /** _tables/documents.jsonl: which tables there are, and their numbers. */
+  /** _tables/documents.jsonl, which lists the tables and their numbers. */
   readonly list: Member | undefined;
   readonly storage: Member | undefined;
-  /** By the id in the path; the extension is a guess of the export, for people. */
+  /** Stored files, keyed by the id in their path. The file extension is only the export's guess, and is ignored. */
   readonly files: ReadonlyMap<string, Member>;
-  /** README.md, which is for people: its bytes are checked, its text is not. */
+  /** The export's README.md. Its integrity is checked, but not its text. */
   readonly notes: readonly Member[];
   readonly problems: readonly Problem[];
 }
 
-/** What Convex takes as a user's table name. */
+/** Matches a table's documents or schema file, with any name that Convex allows for a user table. */
 const TABLE_FILE = /^([A-Za-z][A-Za-z0-9_]{0,63})\/(documents|generated_schema)\.jsonl$/;
 const STORED_FILE = /^_storage\/([^/.]+)(?:\.[^/]+)?$/;
 
-/** Also reports missing, surplus and duplicate members. */
+/**
+ * Groups an archive's members into tables, schemas and stored files, and reports missing, extra and duplicate members.
+ */
 export function snapshotMembers({ members }: Archive): SnapshotMembers {
   const tables = new Map<string, Member>();
   const schemas = new Map<string, Member>();
@@ -36,7 +38,7 @@ export function snapshotMembers({ members }: Archive): SnapshotMembers {
     const { name } = member;
     const table = TABLE_FILE.exec(name);
     const [, file] = STORED_FILE.exec(name) ?? [];
-    if (name.endsWith("/") && member.bytes === 0) continue; // a folder, as zip tools add them
+    if (name.endsWith("/") && member.bytes === 0) continue; // A directory entry, which zip tools add.
     if (name === "README.md") notes.push(member);
     else if (name === TABLES) list = member;
     else if (name === STORAGE_DOCUMENTS) storage = member;

@@ -1,32 +1,34 @@
 /**
- * Counts, for each field of a table, how many int64 and how many floats it holds.
+ * Counts the int64 and float values in each field of a table, to detect a snapshot that a JSON tool has rewritten.
  *
- * `convex export` tells the two apart by the dot alone, and says "uniform" instead of
- * a schema. A JSON tool drops the dot of every whole float (1.0 becomes 1) and leaves
- * the others: what remains is a field with int64, with broken floats, and with not a
- * single whole float. A field whose every float was whole shows nothing of it; then
- * only `_creationTime`, which is a float always, gives the tool away.
+ * `convex export` distinguishes the two types only by the decimal point, and writes "uniform" instead of a schema. A
+ * JSON tool turns every integral float into an int64 (1.0 becomes 1). That leaves a field with int64s and fractional
+ * floats, but no integral float. If all of a field's floats were integral, only `_creationTime`, which is always a
+ * float, reveals the rewrite.
  */
 import { groupBy } from "../../command/collections";
 
-/** Fields beyond this many, for example names that are data, are not counted: the memory stays flat. */
+/** Limit on tracked fields, which bounds memory when field names are themselves data. */
 const MOST_FIELDS = 3_000;
 const SLOTS = 8_192;
 
 export interface FieldNumbers {
-  /** As "price", "levels[].size". */
+  /** Path of the field, such as "price" or "levels[].size". */
   readonly field: string;
   readonly int64: number;
-  /** Floats without a fraction: "1.0", "1e20". */
+  /** Number of floats without a fractional part, such as "1.0" or "1e20". */
   readonly wholeFloats: number;
   readonly brokenFloats: number;
 }
 
-/** Whether a field's numbers look as a JSON tool leaves them. */
+/**
+ * Returns whether a field has int64s and fractional floats but no integral float, which indicates a rewrite by a JSON
+ * tool.
+ */
 export const looksTouched = ({ int64, wholeFloats, brokenFloats }: FieldNumbers): boolean =>
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
 
-/** Adds up what was counted apart. */
+/** Merges the per-field counts of several checkers. */
 export function summed(counts: readonly (readonly FieldNumbers[])[]): FieldNumbers[] {
   return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
     const sum = (kind: Exclude<keyof FieldNumbers, "field">): number => parts.reduce((n, part) => n + part[kind], 0);
@@ -40,7 +42,11 @@ export class NumberKinds {
   private readonly counts = [new Float64Array(SLOTS), new Float64Array(SLOTS), new Float64Array(SLOTS)] as const;
   private readonly names = new Map<number, string>();
 
-  /** @param path the hash of the field's path, `at` where the number begins in the line that begins at `lineStart`: its name is read there once */
+  /**
+   * Counts an int64. The first time that a field is seen, its name is parsed from the line.
+   * @param path hash of the field's path
+   * @param at offset of the number, in the line that starts at `lineStart`
+   */
   int64(path: number, bytes: Uint8Array, lineStart: number, at: number): void {
     const slot = this.slot(path, bytes, lineStart, at);
     if (slot !== -1) this.counts[0][slot]++;
@@ -77,7 +83,7 @@ export class NumberKinds {
   }
 }
 
-/** The path of the value that follows a sound beginning of a document. */
+/** Returns the field path of the value that follows a valid JSON prefix of a document. */
 function fieldAt(beginning: string): string {
   const path: string[] = [];
   let key = "";

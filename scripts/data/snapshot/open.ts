@@ -6,16 +6,19 @@ import { snapshotMembers, STORAGE } from "./members";
 import { DocumentScanner } from "./scanner";
 import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
 
-/** An opened snapshot that also shows its members, for what compares two of them. */
+/** An open snapshot that also exposes its zip members, which a diff needs. */
 export interface OpenedSnapshot extends Snapshot {
   readonly archive: Archive;
-  /** documents.jsonl of a table, also of "_storage". */
+  /** Returns the documents.jsonl member of a table, or of "_storage". */
   member(table: string): Member | undefined;
   /** The member that holds a stored file. */
   fileMember(id: string): Member | undefined;
 }
 
-/** @throws SnapshotError when it is no snapshot, or its archive is damaged: `gvfx data validate` then says all that is wrong */
+/**
+ * Opens a snapshot for reading.
+ * @throws SnapshotError with the first structural problem. `gvfx data validate` lists all of them
+ */
 export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   const archive = await openArchive(path);
   const members = snapshotMembers(archive);

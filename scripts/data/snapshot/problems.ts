@@ -1,7 +1,7 @@
-/** Gathers problems: the first of a kind in a place are listed, the others counted. */
+/** Collects validation problems. The first few of each kind per zip member are listed, and the rest are counted. */
 import type { Problem } from "./types";
 
-/** Of one kind in one member: enough to see a pattern, few enough to read. */
+/** Problems listed per kind and zip member: enough to show a pattern, and few enough to read. */
 export const LISTED = 10;
 
 export class Problems {
@@ -9,8 +9,9 @@ export class Problems {
   private readonly kinds = new Map<string, { count: number; last: { more?: number } }>();
 
   /**
-   * @param member where in the snapshot, without the line
-   * @param kind problems of the same kind and member are counted together
+   * Records a problem, or only counts it once enough of its kind are listed.
+   * @param member name of the zip member, without a line number
+   * @param kind groups the problems of one member for counting
    */
   add(member: string, problem: Problem, kind: string = problem.what): void {
     const key = `${member}\0${kind}`;

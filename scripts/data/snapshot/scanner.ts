@@ -1,8 +1,7 @@
 /**
- * Reads one line of documents.jsonl without building objects: is it one JSON object
- * of the notation that `convex export` writes, where is its `_id`, and of which kind
- * is each number. JSON.parse cannot tell: it makes 1 (an int64) and 1.0 (a float)
- * the same, and is too slow for gigabytes.
+ * Scans one line of documents.jsonl without building objects. It checks that the line is one JSON object in the
+ * notation of `convex export`, locates its `_id`, and classifies each number. JSON.parse cannot distinguish 1 (an
+ * int64) from 1.0 (a float), and is too slow for gigabytes.
  */
 import { isUtf8 } from "node:buffer";
 import { NumberKinds } from "./number-kinds";
@@ -15,12 +14,15 @@ const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = [0x7b, 0x7d, 0x5b, 
 const [SPACE, TAB, RETURN, NEWLINE, DOLLAR, UNDERSCORE] = [0x20, 0x09, 0x0d, 0x0a, 0x24, 0x5f];
 const [LOWER_E, UPPER_E, LOWER_U] = [0x65, 0x45, 0x75];
 
-/** serde_json, which the import reads with, refuses what is nested deeper. */
+/** Maximum nesting depth of serde_json, the parser that Convex's import uses. */
 const DEEPEST = 127;
 const OBJECT = 1;
 const ARRAY = 2;
 
-/** Bytes of a string that stand for themselves: all but control characters, the quote and the backslash. */
+/**
+ * Lookup table of the bytes that need no escape in a JSON string: all except control characters, the quote and the
+ * backslash.
+ */
 const PLAIN = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= 0x20 && byte !== QUOTE && byte !== BACKSLASH),
 );
@@ -34,17 +36,20 @@ const CREATION_TIME = Buffer.from("_creationTime");
 
 const [FNV_BASE, FNV_PRIME, IN_ARRAY] = [0x811c9dc5 | 0, 0x01000193, 0x5bd1e995];
 
-/** What a number is: as `convex export` writes it, an int64 has no dot and a float always has a dot or an exponent. */
+/**
+ * The type of a numeric field. In `convex export`, a float always has a decimal point or an exponent, and an int64 has
+ * neither.
+ */
 export type NumberKind = "missing" | "int64" | "float" | "other";
 
 export class DocumentScanner {
-  /** Where the id's characters are in the window; -1 when the line has no string `_id`. */
+  /** Buffer offset of the `_id` value's first character, or -1 if the line has no string `_id`. */
   idStart = -1;
   idEnd = -1;
   creationTime: NumberKind = "missing";
-  /** What is wrong with the line; undefined when `scan` answered true. */
+  /** Description of the line's error. Empty if `scan` returned true. */
   problem = "";
-  /** Where in the line, from 1. */
+  /** Column of the error, starting at 1. */
   column = 0;
   readonly numbers = new NumberKinds();
 
@@ -54,7 +59,10 @@ export class DocumentScanner {
   private at = 0;
   private foreign = false;
 
-  /** @param bytes have a newline at `end` */
+  /**
+   * Scans one line, and returns whether it is a valid document.
+   * @param bytes must have a newline at `end`
+   */
   scan(bytes: Buffer, start: number, end: number): boolean {
     [this.bytes, this.at, this.foreign, this.problem] = [bytes, start, false, ""];
     [this.idStart, this.idEnd, this.creationTime] = [-1, -1, "missing"];
@@ -84,12 +92,12 @@ export class DocumentScanner {
     paths[depth] = path;
     let first = true;
     for (;;) {
-      // Inside a container, before its next member or its end.
+      // Each iteration starts inside an object or array, before its next member or its closing bracket.
       this.space();
       let byte = bytes[this.at];
       const object = kinds[depth] === OBJECT;
       if (byte === (object ? CLOSE_OBJECT : CLOSE_ARRAY)) {
-        // A comma before it is refused where the comma is read.
+        // afterValue has already rejected a trailing comma.
         this.at++;
         if (depth === 0) break;
         depth--;
@@ -183,7 +191,7 @@ export class DocumentScanner {
     this.at = at;
   }
 
-  /** A comma and something behind it, or the container's end, which stays unread. */
+  /** Checks what follows a value. Consumes a comma, but leaves a closing bracket unread. */
   private afterValue(kind: number): boolean {
     this.space();
     const { bytes } = this;
@@ -203,7 +211,7 @@ export class DocumentScanner {
     );
   }
 
-  /** From the opening quote to behind the closing one. */
+  /** Consumes and validates a JSON string, including both quotes. */
   private string(): boolean {
     const { bytes } = this;
     let at = this.at + 1;
@@ -253,7 +261,10 @@ export class DocumentScanner {
     return (a | b | c | d) > 15 ? -1 : (a << 12) | (b << 8) | (c << 4) | d;
   }
 
-  /** Also counts it. Undefined: it is no number, or none that an export writes. */
+  /**
+   * Consumes a number, counts it, and returns its type. Returns undefined if it is malformed or not in an export's
+   * notation.
+   */
   private number(path: number, lineStart: number): "int64" | "float" | undefined {
     const { bytes } = this;
     const start = this.at;

@@ -1,14 +1,14 @@
-/** Values that JSON has no notation for: {"$bytes": base64}, {"$float": base64}, {"$integer": base64}, as Convex writes and reads them. */
+/** Validates Convex's encodings of non-JSON values: {"$bytes": base64}, {"$float": base64} and {"$integer": base64}. */
 
 const QUOTE = 0x22;
 const [SPACE, CLOSE_OBJECT] = [0x20, 0x7d];
-/** Of an int64 and of a float, both little-endian. */
+/** Byte length of an encoded int64 or float64. Both are little-endian. */
 const EIGHT = 8;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /**
- * What is wrong with an object whose first field begins with $; undefined: nothing.
- * @param value where the field's value begins
+ * Validates an object whose first field name starts with $. Returns the problem, or undefined if it is valid.
+ * @param value offset of the field's value
  */
 export function specialValueProblem(
   bytes: Uint8Array,

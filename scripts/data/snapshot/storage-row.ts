@@ -1,18 +1,21 @@
-/** Rows of _storage/documents.jsonl. */
+/** Parses the rows of _storage/documents.jsonl. */
 
-/** What a row of _storage says of a file. */
+/** Metadata of a stored file, from its row in _storage. */
 export interface StorageRow {
   readonly id: string;
-  /** Base64. */
+  /** Base64-encoded SHA-256 of the content. */
   readonly sha256: string;
   readonly size: number;
   readonly contentType: string | undefined;
   readonly creationTime: number | undefined;
-  /** Names the file in the URLs that the app hands out. */
+  /** The id that identifies the file in storage URLs. */
   readonly internalId: string | undefined;
 }
 
-/** @param text a line that is JSON. @returns what is wrong with the row, as a string */
+/**
+ * Parses a row of _storage. Returns the row, or a string that says why it is invalid.
+ * @param text a line of valid JSON
+ */
 export function storageRow(text: string): StorageRow | string {
   const row = JSON.parse(text) as Record<string, unknown>;
   const { _id: id, _creationTime: creationTime, sha256, size, contentType, internalId } = row;

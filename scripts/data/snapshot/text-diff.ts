@@ -1,4 +1,4 @@
-/** A comparison, for people. */
+/** Formats a snapshot diff for the terminal. */
 import { columns } from "../convex/text";
 import { formatCount } from "../../command/format";
 import type { TableDiff } from "./types";

@@ -1,106 +1,112 @@
-/** What is known of a snapshot: the zip file that `convex export` writes and `convex import` reads. */
+/** Types that describe a snapshot: the zip file that `convex export` writes and `convex import` reads. */
 import type { Progress } from "../../command/progress";
 
-/** Something that is wrong in a snapshot. */
+/** A defect found in a snapshot, with its location and fix. */
 export interface Problem {
-  /** Where, as precisely as it is known: "bingx_trades/documents.jsonl line 17", "_storage/kg2….bin", "bytes 120 to 180 of the file". */
+  /**
+   * Location of the defect, such as "bingx_trades/documents.jsonl line 17", "_storage/kg2….bin" or "bytes 120 to 180 of
+   * the file".
+   */
   readonly place: string;
   readonly what: string;
-  /** What an operator does about it. */
+  /** Instructions for the operator. */
   readonly fix: string;
-  /** How many more of the same kind are in the same file of the snapshot and not listed one by one. @default none */
+  /** Number of further, unlisted problems of the same kind in the same zip member. @default none */
   readonly more?: number;
 }
 
 export interface SnapshotTable {
   readonly name: string;
-  /** Lines of documents.jsonl. */
+  /** Number of documents in the table. */
   readonly documents: number;
-  /** Of documents.jsonl, uncompressed. */
+  /** Uncompressed size of the table's documents.jsonl. */
   readonly bytes: number;
-  /** Hexadecimal; the same for the same documents in any order (digest.ts). */
+  /** Hex digest of the documents, independent of their order (see digest.ts). */
   readonly digest: string;
 }
 
-/** The stored files. */
+/** Summary of a snapshot's stored files. */
 export interface SnapshotFiles {
   readonly count: number;
-  /** Of the files themselves, uncompressed. */
+  /** Total uncompressed size of the stored files. */
   readonly bytes: number;
-  /** Hexadecimal; over ids, contents' hashes and content types, the same in any order. */
+  /** Hex digest of the files' ids, content hashes and content types, independent of their order. */
   readonly digest: string;
 }
 
 export interface SnapshotReport {
   readonly path: string;
-  /** Of the zip file. */
+  /** Size of the zip file in bytes. */
   readonly bytes: number;
-  /** Hexadecimal, of the zip file. */
+  /** SHA-256 of the zip file, in hex. */
   readonly sha256: string;
-  /** By name. */
+  /** Summary of each table, sorted by name. */
   readonly tables: readonly SnapshotTable[];
-  /** Undefined: the snapshot was exported without files. */
+  /** Summary of the stored files, or undefined if the snapshot was exported without them. */
   readonly files: SnapshotFiles | undefined;
-  /** Empty: nothing that can be seen offline is wrong. */
+  /** Defects found. Empty if the snapshot passed every offline check. */
   readonly problems: readonly Problem[];
 }
 
 export interface SnapshotOptions {
-  /** @default silent */
+  /** Receives progress updates. @default silent */
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
 }
 
 export interface SnapshotDocument {
   readonly id: string;
-  /** Exactly the bytes of the line, without its end. */
+  /** The raw bytes of the document's line, without the newline. */
   readonly line: Buffer;
 }
 
-/** An opened snapshot. Its structure was sound when it was opened; its contents are checked as they are read. */
+/** An open snapshot. Its structure is validated on opening, and its contents as they are read. */
 export interface Snapshot {
   readonly path: string;
-  /** Of the zip file. */
+  /** Size of the zip file in bytes. */
   readonly bytes: number;
   /** Whether it was exported with --include-file-storage. */
   readonly hasFiles: boolean;
-  /** Names of the tables, sorted; without `_storage`. */
+  /** Returns the sorted table names, excluding `_storage`. */
   tables(): readonly string[];
-  /** Bytes of the table's documents, uncompressed; 0 when there is no such table. */
+  /** Returns the uncompressed size of a table's documents, or 0 if there is no such table. */
   tableBytes(table: string): number;
-  /** Documents of a table (also "_storage") in the file's order. @throws SnapshotError at a line that is no document */
+  /** Yields the documents of a table, or of "_storage", in file order. @throws SnapshotError on an invalid line */
   documents(table: string): AsyncIterable<SnapshotDocument>;
   close(): Promise<void>;
 }
 
-/** What became of a document. */
+/** How a document differs between two snapshots. */
 export type DiffKind = "added" | "removed" | "changed";
 
 export interface TableDiff {
-  /** "_storage" for the files: a file is changed when its hash, size, content type or creation time is. */
+  /**
+   * The table's name, or "_storage" for stored files. A file counts as changed if its hash, size, content type or
+   * creation time differs.
+   */
   readonly table: string;
-  /** In the second only. */
+  /** Number of documents that only the second snapshot has. */
   readonly added: number;
-  /** In the first only. */
+  /** Number of documents that only the first snapshot has. */
   readonly removed: number;
   readonly changed: number;
-  /** The first few. */
+  /** The first few differing documents. */
   readonly samples: readonly { readonly id: string; readonly kind: DiffKind }[];
 }
 
-/** The file cannot be read as a snapshot at all. The message says what, where, and how to mend it. */
+/** Thrown when a file cannot be read as a snapshot. The message gives the problem, its location and a fix. */
 export class SnapshotError extends Error {
   override readonly name = "SnapshotError";
   constructor(
     readonly path: string,
     readonly problem: Problem,
-    /** Whether the file was read and is bad; false: it could not be read. */
+    /** True if the file was read and is corrupt; false if it could not be read. */
     readonly found: boolean = true,
   ) {
     super(`${path}: ${problem.place}: ${problem.what}. ${problem.fix}`);
   }
 
-  /** The file could not be read, so nothing is known of its contents. */
+  /** Creates the error for a file that could not be read at all, so its validity is unknown. */
   static inaccessible(path: string, what: string, fix: string): SnapshotError {
     return new SnapshotError(path, { place: "the file", what, fix }, false);
   }

@@ -1,4 +1,4 @@
-/** That no `_id` is there twice, in a table or in two: a suspicion first, then proof by the ids themselves. */
+/** Detects duplicate `_id`s within and across tables: first by fingerprint, then confirmed with the real ids. */
 import type { Member } from "./archive";
 import { contents } from "./contents";
 import { Fingerprint, IdTable } from "./id-table";
@@ -6,7 +6,7 @@ import { eachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
 import { damageNamed, type Reading } from "./validate-documents";
 
-/** More are not told apart one by one: the snapshot is broken anyway. */
+/** Limit on the suspected duplicates that are confirmed individually. With more, the snapshot is corrupt anyway. */
 const MOST_SUSPECTS = 10_000;
 
 export class UniqueIds {
@@ -22,7 +22,7 @@ export class UniqueIds {
   }
 
   /**
-   * Reads on for ids that had no room in the first pass, then names every id that is there twice.
+   * Rereads the data for ids that did not fit in memory during the first pass, then reports every duplicate id.
    * @param members every documents.jsonl whose ids were added
    */
   async settle(reading: Reading, members: readonly Member[]): Promise<void> {

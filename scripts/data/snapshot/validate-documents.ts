@@ -1,4 +1,4 @@
-/** Checks of a documents.jsonl: every line a document, its `_id`, its `_creationTime`, the kinds of its numbers. */
+/** Validates a documents.jsonl: each line's syntax, `_id`, `_creationTime` and number types. */
 import type { Archive, Member } from "./archive";
 import type { Checkers } from "./checkers";
 import { contents } from "./contents";
@@ -10,19 +10,22 @@ import type { Problems } from "./problems";
 import { SnapshotError } from "./types";
 import type { UniqueIds } from "./unique-ids";
 
-/** What a validation carries along. */
+/** State and options shared by all steps of a snapshot's validation. */
 export interface Reading {
   readonly archive: Archive;
   readonly problems: Problems;
   readonly signal: AbortSignal | undefined;
   readonly acceptMixedNumbers: boolean;
-  /** So many uncompressed bytes are read. */
+  /** Reports progress, in uncompressed bytes read. */
   readonly advance: (bytes: number) => void;
 }
 
 export const CHANGED = "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
 
-/** @returns undefined when the member could not be read to its end */
+/**
+ * Validates a table's documents, and returns their count and digest. Returns undefined if the member could not be read
+ * completely.
+ */
 export async function validateDocuments(
   reading: Reading,
   member: Member,
@@ -47,7 +50,7 @@ export async function validateDocuments(
     const given = spare.pop();
     return given !== undefined && given.length >= bytes ? given : Buffer.allocUnsafeSlow(bytes);
   };
-  // Results are taken in the blocks' order: line numbers count on.
+  // Consume results in block order, because line numbers continue across blocks.
   const waiting: ReturnType<Checkers["check"]>[] = [];
   const take = async (): Promise<void> => {
     const { result, buffer } = await waiting.shift()!;
@@ -83,7 +86,10 @@ export async function validateDocuments(
   return read ? { documents, digest: digest.hex() } : undefined;
 }
 
-/** Reads a member; damage to it becomes a problem, and the reading goes on with the next. */
+/**
+ * Runs `read` on a zip member. Corruption is recorded as a problem instead of thrown, so that validation continues with
+ * the next member.
+ */
 export async function damageNamed<T>(
   { problems, signal }: Reading,
   member: Member,

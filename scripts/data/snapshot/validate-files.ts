@@ -1,4 +1,4 @@
-/** The stored files against their rows: missing, surplus, size, SHA-256. */
+/** Validates a snapshot's stored files against their rows: missing and extra files, sizes and SHA-256. */
 import { createHash } from "node:crypto";
 import type { Member } from "./archive";
 import type { Checkers } from "./checkers";
@@ -12,7 +12,7 @@ import type { SnapshotFiles } from "./types";
 import type { UniqueIds } from "./unique-ids";
 import { damageNamed, validateDocuments, type Reading } from "./validate-documents";
 
-/** Files that are read at the same time: inflating runs in other threads, of which Node has four. */
+/** Number of files read concurrently. Decompression runs in Node's thread pool, which has four threads. */
 const AT_ONCE = 3;
 const AGAIN = "Export again with files; a stored file that is not the one its row names must not be imported";
 
@@ -42,7 +42,7 @@ export async function validateFiles(
     const scanner = new DocumentScanner();
     await damageNamed(reading, storage, () =>
       eachLine(contents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
-        if (!scanner.scan(buffer, start, end)) return; // named already
+        if (!scanner.scan(buffer, start, end)) return; // validateDocuments has already reported this line.
         const row = storageRow(buffer.toString("utf8", start, end));
         if (typeof row === "string") report(`${STORAGE_DOCUMENTS} line ${line}`, row);
         else rows.set(row.id, row);

@@ -1,4 +1,4 @@
-/** The list of tables against the folders, and each table's generated_schema.jsonl. */
+/** Validates a snapshot's table list against its table folders, and each table's generated_schema.jsonl. */
 import type { Member } from "./archive";
 import { contents } from "./contents";
 import { eachLine } from "./lines";
@@ -44,7 +44,7 @@ export async function checkTableList(reading: Reading, { list, tables }: Snapsho
   const read = await damageNamed(reading, list, () =>
     eachLine(contents(reading.archive, list, reading.signal), check, reading.advance),
   );
-  // What a broken list does not have may be in the part that is lost.
+  // If the list is corrupt, a table that seems unlisted may be in the unreadable part.
   if (read === undefined) return;
   for (const [name, member] of tables)
     if (!names.has(name))
@@ -66,7 +66,7 @@ function tableRow(text: string): { name: string; id: number } | string {
   return 'it is not {"name": table, "id": number}';
 }
 
-/** A member whose text means nothing to an import: that its bytes are what the archive's directory says. */
+/** Checks only the size and CRC-32 of a zip member whose content an import ignores. */
 export async function checkBytes(reading: Reading, member: Member): Promise<void> {
   await damageNamed(reading, member, async () => {
     for await (const chunk of contents(reading.archive, member, reading.signal)) reading.advance(chunk.length);
@@ -74,8 +74,8 @@ export async function checkBytes(reading: Reading, member: Member): Promise<void
 }
 
 /**
- * A present export writes "uniform" there and no more. An old one wrote the shape that it inferred, and without dots:
- * its documents cannot be told from touched ones, and nothing exports them any more.
+ * Checks that a table's generated_schema.jsonl says "uniform", as current exports do. Old exports wrote an inferred
+ * schema, and floats without a decimal point. They are rejected, because they look like files that a JSON tool rewrote.
  */
 export async function checkSchema(reading: Reading, table: string, member: Member | undefined): Promise<void> {
   const place = `${table}/generated_schema.jsonl`;
@@ -95,7 +95,7 @@ export async function checkSchema(reading: Reading, table: string, member: Membe
     ),
   );
   if (read === undefined || (first !== undefined && UNIFORM.has(first))) return;
-  // The shape of a table's documents, as a backend inferred it.
+  // Old backends wrote the inferred schema as a quoted string.
   const isOld = first?.startsWith('"') === true;
   reading.problems.add(place, {
     place,
@@ -106,9 +106,9 @@ export async function checkSchema(reading: Reading, table: string, member: Membe
   });
 }
 
-/** The data stay where they are: a newer backend migrates them as it starts. */
+/** Advice for an outdated Convex backend. An upgrade keeps the data: the new backend migrates it on startup. */
 const UPGRADE =
   "Upgrade that Convex first: export a copy, then docker compose pull && docker compose up -d with its compose file, and export again";
 
-/** "any" is what an older double of Convex wrote, whose documents are in the same notation. */
+/** Accepted schema values. An older Convex test double wrote "any", with documents in the same notation. */
 const UNIFORM: ReadonlySet<string> = new Set(['"uniform"', '"any"']);

@@ -1,4 +1,4 @@
-/** Everything that can be seen of a snapshot offline, in one pass over its bytes. */
+/** Runs every offline check of a snapshot, in one pass over its contents. */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { silentProgress } from "../../command/progress";
@@ -14,15 +14,21 @@ import { validateDocuments, type Reading } from "./validate-documents";
 import { checkBytes, checkSchema, checkTableList } from "./validate-tables";
 
 export interface ValidateOptions extends SnapshotOptions {
-  /** Whether a snapshot without stored files is a problem. @default true: the app keeps its model artefacts there */
+  /**
+   * Whether a snapshot without stored files is invalid.
+   * @default true, because they include the app's model artefacts
+   */
   readonly filesRequired?: boolean;
-  /** Take a field that holds int64 and broken floats, but no whole float, as the app's own doing. @default false: it is the mark of a JSON tool */
+  /**
+   * Accept a field that has int64s and fractional floats but no integral float.
+   * @default false, because that indicates a rewrite by a JSON tool
+   */
   readonly acceptMixedNumbers?: boolean;
 }
 
 /**
- * Checks a snapshot and reports all that is wrong at once.
- * @throws SnapshotError when it cannot be read as a snapshot at all
+ * Validates a snapshot offline, and reports all problems at once.
+ * @throws SnapshotError if the file cannot be read as a snapshot at all
  */
 export async function validateSnapshot(path: string, options: ValidateOptions = {}): Promise<SnapshotReport> {
   const archive = await openArchive(path);

@@ -1,4 +1,7 @@
-/** The kit's encryption: the age format (https://age-encryption.org/v1), to X25519 recipients or a passphrase. */
+/**
+ * Encrypts and decrypts the recovery kit in the age format (https://age-encryption.org/v1), with X25519 recipients or a
+ * passphrase.
+ */
 import { ProblemError } from "../../../contracts/problem";
 import { decoded } from "../../../contracts/text-file";
 
@@ -8,17 +11,17 @@ export type Key = { readonly passphrase: string } | { readonly identities: reado
 const MAGIC = "age-encryption.org/v1\n";
 const ARMOR = "-----BEGIN AGE ENCRYPTED FILE-----";
 
-/** Loaded on first use: no other command needs it. */
+/** Imports the age library lazily, because no other command needs it. */
 const loadAge = () => import("age-encryption");
 
-/** @throws ProblemError for the first that is not an age public key */
+/** Validates the recipients. @throws ProblemError for the first one that is not an age public key */
 export async function checkRecipients(recipients: readonly string[]): Promise<void> {
   const { Encrypter } = await loadAge();
   for (const [index, recipient] of recipients.entries())
     try {
       new Encrypter().addRecipient(recipient);
     } catch {
-      // Not quoted: it may be the private key.
+      // Do not print the value: it may be a private key.
       throw new ProblemError(
         "kit-recipient",
         { index },
@@ -28,7 +31,10 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
     }
 }
 
-/** @returns the ciphertext, and a key that opens it. For recipients that is an extra identity which exists only in memory */
+/**
+ * Encrypts data, and returns the ciphertext with a key that decrypts it. For recipients, that key is an extra identity
+ * that exists only in memory.
+ */
 export async function encrypt(plain: Uint8Array, lock: Lock): Promise<{ sealed: Uint8Array; key: Key }> {
   const age = await loadAge();
   const encrypter = new age.Encrypter();
@@ -43,9 +49,10 @@ export async function encrypt(plain: Uint8Array, lock: Lock): Promise<{ sealed: 
 }
 
 /**
+ * Decrypts an age file.
  * @param content binary, or armored by `age --armor`
- * @param getKey is told whether the file is encrypted to a passphrase
- * @throws ProblemError when it is not an age file, is damaged, or does not open with the key
+ * @param getKey receives true if the file is encrypted with a passphrase
+ * @throws ProblemError if it is not an age file, is damaged, or the key is wrong
  */
 export async function decrypt(
   file: string,
@@ -89,19 +96,19 @@ export async function decrypt(
   }
 }
 
-/** An editor or a password manager may indent or pad the lines of armored text. */
+/** Removes the indentation and padding that an editor or password manager may add to armored text. */
 const trimLines = (text: string): string => text.split(/\s*[\r\n]\s*/).join("\n");
 
 function addIdentity(decrypter: { addIdentity(identity: string): void }, identity: string): void {
   try {
     decrypter.addIdentity(identity);
   } catch {
-    // The library's message quotes the key.
+    // Discard the library's error, because its message contains the key.
     throw new ProblemError("kit-identity", {}, "the identity file has a damaged key.\nFix: use another copy of it");
   }
 }
 
-/** The private keys in a file of age-keygen. */
+/** Extracts the private keys from a file written by age-keygen. */
 export function parseIdentities(file: string, text: string): string[] {
   const identities = text.match(/^[ \t]*AGE-SECRET-KEY-1\S+/gm)?.map((line) => line.trim());
   if (identities) return identities;

@@ -1,4 +1,4 @@
-/** What a recovery kit holds, and its stored form: a ZIP archive that is built and read in memory. */
+/** The contents of a recovery kit, and their serialization as a ZIP archive that is built and read in memory. */
 import { isAbsolute, posix } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
@@ -20,17 +20,17 @@ const manifestSchema = z.object({
   files: z.array(z.string()),
 });
 
-/** Fields by the catalog's path. */
+/** Secret values, by their path in the secret catalog and then by field. */
 export type KitSecrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
-/** Consul's switches and evidence by key, and the ledger's entries by Nomad variable. */
+/** Saved cutover state: the switches and evidence by Consul key, and the ledger's entries by Nomad variable path. */
 export type CutoverRecords = z.infer<typeof cutoverSchema>;
 
 export interface Kit {
   readonly environment: string;
   readonly createdAt: string;
-  /** The commit that was checked out. Absent outside a git repository. */
+  /** The git commit checked out when the kit was created. Absent outside a git repository. */
   readonly revision?: string;
-  /** By path: relative to the working folder, or absolute if it is outside. */
+  /** File contents by path. A path is relative to the working directory, or absolute if the file is outside it. */
   readonly files: ReadonlyMap<string, Buffer>;
   readonly secrets: KitSecrets;
   readonly cutover: CutoverRecords;
@@ -50,7 +50,10 @@ export function packKit({ files, secrets, cutover, ...manifest }: Kit): Promise<
   return buffer(zip.outputStream);
 }
 
-/** @throws ProblemError when the archive is not a complete kit, or names a path that a restore must not write */
+/**
+ * Parses a decrypted kit archive.
+ * @throws ProblemError if the kit is incomplete, or contains a path that is unsafe to write
+ */
 export async function unpackKit(file: string, archive: Buffer): Promise<Kit> {
   const invalid = (why: string, fix = "name a file that gvfx kit create wrote"): ProblemError =>
     new ProblemError("kit-invalid", { file, why }, `${file} is not a usable recovery kit: ${why}.\nFix: ${fix}`);
@@ -85,7 +88,7 @@ function isSafePath(path: string): boolean {
   return (
     path === posix.normalize(path) &&
     !/[\\\p{Cc}]|\/$/u.test(path) &&
-    // macOS ignores case.
+    // Compare in lowercase, because macOS file systems ignore case.
     !path.split("/").some((part) => [".", "..", ".git", "node_modules"].includes(part.toLowerCase()))
   );
 }

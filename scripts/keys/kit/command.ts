@@ -1,4 +1,7 @@
-/** `gvfx kit`: the encrypted recovery kit, which holds what the off-site backup cannot. */
+/**
+ * `gvfx kit`: creates and restores the encrypted recovery kit, which holds the Terraform states and secrets that the
+ * off-site backup lacks.
+ */
 import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { Command, Option } from "commander";
@@ -22,7 +25,7 @@ import { restoreSecrets } from "./secrets";
 import { recordKit } from "./status";
 
 export interface KitDependencies extends CommandIo, Pick<GivenDependencies, "prompt" | "readInput"> {
-  /** @default whether standard output is a terminal */
+  /** Whether output goes to a terminal, where `kit keys` refuses to print secrets. @default process.stdout.isTTY */
   readonly terminal?: boolean;
 }
 
@@ -37,9 +40,9 @@ interface RestoreFlags extends OpenFlags {
 }
 
 const PASSPHRASE = "GVFX_KIT_PASSPHRASE";
-/** A stolen kit can be brute-forced offline. */
+/** Minimum passphrase length, because a stolen kit can be brute-forced offline. */
 const SHORTEST_PASSPHRASE = 12;
-/** What `data restore` and `data backups` read from variables of the same name. */
+/** Secrets that `data restore` and `data backups` also accept as environment variables of the same name. */
 const RESTORE_KEYS = [
   "BACKUP_KEY",
   "BACKUP_S3_KEY_ID",
@@ -208,7 +211,7 @@ function readKitFile(file: string): Buffer {
   }
 }
 
-/** Standard output may be read by `eval`. */
+/** Prompts for a password on standard error, because standard output may be captured by `eval`. */
 function promptOnStderr(message: string): Promise<string> {
   return password({ message, mask: false }, { output: process.stderr }).catch((error: Error) => {
     throw error.name === "ExitPromptError" ? new Interrupted() : error;

@@ -1,4 +1,4 @@
-/** What a restore does where a file or a secret exists with other content than the kit's. */
+/** How `kit restore` handles a file or secret that already exists with different content. */
 import { UserError } from "../../command/errors";
 
 export type OnConflict = "refuse" | "keep" | "overwrite";

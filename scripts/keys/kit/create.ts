@@ -1,4 +1,4 @@
-/** Collects a kit and writes it. Only ciphertext reaches the disk. */
+/** Collects and writes a recovery kit. Only ciphertext reaches the disk. */
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -13,7 +13,10 @@ import { readCutover } from "./cutover";
 import { listStateFiles, parseState, readKitFiles } from "./files";
 import { readSecrets } from "./secrets";
 
-/** An earlier kit may hold the only copy of a key, so it is never replaced. */
+/**
+ * Checks that the output file does not exist and that its folder does. An earlier kit is never replaced, because it may
+ * hold the only copy of a key.
+ */
 export function requireNewFile(file: string): void {
   if (existsSync(file))
     throw new UserError(
@@ -23,7 +26,7 @@ export function requireNewFile(file: string): void {
     throw new UserError(`${dirname(file)} is not a folder.\nFix: create it, or mount its disk`);
 }
 
-/** @throws UserError when the kit would be incomplete */
+/** Reads the files, secrets and cutover state for a new kit. @throws UserError if the kit would be incomplete */
 export async function collectKit(connection: Connection, now: Date): Promise<Kit> {
   const { env } = connection;
   const files = readCompleteFiles(env);
@@ -35,7 +38,7 @@ export async function collectKit(connection: Connection, now: Date): Promise<Kit
     );
   const cutover = await readCutover(connection);
   const revision = await readRevision();
-  // Bare Terraform and cdktf take no claim.
+  // Terraform or cdktf run directly take no claim, so they may have changed the files meanwhile.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
     throw incomplete("the files changed while it was collected", "wait for the deploy, and repeat the command");
   return {
@@ -68,7 +71,7 @@ function incomplete(why: string, fix: string): UserError {
   return new UserError(`no kit was written, because it would be incomplete: ${why}.\nFix: ${fix}`, { problems: [why] });
 }
 
-/** Empty outside a git repository. */
+/** Runs git and returns its output, or an empty string if it fails, as it does outside a repository. */
 const askGit = (...args: string[]): Promise<string> =>
   run("git", args).then(
     ({ output }) => output.trimEnd(),
@@ -77,14 +80,14 @@ const askGit = (...args: string[]): Promise<string> =>
 
 export const readRevision = (): Promise<string> => askGit("rev-parse", "HEAD");
 
-/** Changes that neither the kit nor its revision has. */
+/** Lists the modified files and untracked TypeScript files that are in neither the kit nor its git revision. */
 export async function listUncommitted({ files }: Kit): Promise<string[]> {
   const changed = await askGit("ls-files", "-z", "--others", "--exclude-standard", "--", "*.ts");
   const edited = await askGit("diff", "-z", "--name-only", "--relative", "HEAD");
   return `${changed}\0${edited}`.split("\0").filter((path) => path !== "" && !files.has(path));
 }
 
-/** The file appears only after its content was read back from the disk, decrypted and compared. */
+/** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
 export async function writeKit(file: string, kit: Kit, lock: Lock): Promise<void> {
   const { sealed, key } = await encrypt(await packKit(kit), lock);
   const temporary = `${file}.${process.pid}.tmp`;

@@ -1,6 +1,6 @@
 /**
- * The cutover's switches, evidence and ledger. They are written at run time, so no deploy brings them back: without them
- * a rebuilt platform sends its users to legacy, and refuses `legacy.retired`.
+ * Saves and restores the cutover's switches, evidence and ledger. They are written at run time, so no deploy recreates
+ * them. Without them, a rebuilt platform sends its users to legacy, and refuses `legacy.retired`.
  */
 import { EVIDENCE_GATES } from "../../../constructs/cutover/evidence";
 import { kvPaths } from "../../../contracts/kv";
@@ -42,7 +42,10 @@ export async function readCutover(connection: Connection): Promise<CutoverRecord
   return { keys, ledger: await readLedger(connection) };
 }
 
-/** Creates what is missing, and changes nothing that exists. @returns a line for each change */
+/**
+ * Recreates the missing cutover keys and ledger entries, without changing existing ones. Returns a message for each
+ * change.
+ */
 export async function restoreCutover(connection: Connection, { keys, ledger }: CutoverRecords): Promise<string[]> {
   const { workerOwner } = kvPaths(connection.env.nomad.namespace);
   const consul = openConsul(connection);

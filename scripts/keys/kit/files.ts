@@ -1,4 +1,6 @@
-/** The files on the operator's machine that a fresh clone lacks. */
+/**
+ * Lists and reads the local files that a recovery kit saves, such as the Terraform states, which a fresh clone lacks.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { z } from "zod";
@@ -18,22 +20,25 @@ const stateSchema = z.object({
 
 export const isStateFile = (path: string): boolean => path.endsWith(".tfstate");
 
-/** Undefined for anything but a Terraform state. */
+/** Parses a Terraform state file. Returns undefined for any other content. */
 export function parseState(content: Buffer): z.infer<typeof stateSchema> | undefined {
   return stateSchema.safeParse(parseJson(decoded(content))).data;
 }
 
-/** Terraform leaves an empty file when it first locks a state, and one without resources after a destroy. */
+/**
+ * Returns whether a state file is blank or has no resources. Terraform leaves such files after its first lock, and
+ * after a destroy.
+ */
 export function isEmptyState(content: Buffer): boolean {
   return decoded(content).trim() === "" || parseState(content)?.resources.length === 0;
 }
 
-/** Foundation's first. None with HCP Terraform. */
+/** Returns the paths of the local Terraform states, foundation's first. Empty with HCP Terraform. */
 export function listStateFiles({ backend }: Environment): string[] {
   return backend.kind === "local" ? STACK_IDS.map((stack) => toKitPath(join(backend.folder, `${stack}.tfstate`))) : [];
 }
 
-/** Every path that a kit of this environment may hold. */
+/** Returns the path of every file that this environment's kit may contain. */
 export function listKitPaths(env: Environment): string[] {
   const { name, nomad } = env;
   const moves = join(".gvfx", name, "data", "move");
@@ -45,7 +50,7 @@ export function listKitPaths(env: Environment): string[] {
   ];
 }
 
-/** Those that exist. */
+/** Reads the files that belong in a kit, skipping missing files and empty states. */
 export function readKitFiles(env: Environment): Map<string, Buffer> {
   return new Map(
     listKitPaths(env)

@@ -10,8 +10,9 @@ import { conflictError, type OnConflict } from "./conflict";
 import { isEmptyState, isStateFile, listKitPaths, parseState } from "./files";
 
 /**
- * Needs no environment, whose file may be in the kit, except for a path outside the working folder.
- * @returns one line for each file
+ * Writes a kit's files to disk. The environment is loaded only to authorize a path outside the working directory,
+ * because its file may itself be in the kit.
+ * @returns one status line per file
  */
 export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () => Environment, now: Date): string[] {
   const files = [...kit.files].map(([path, content]) => ({ path, content, found: compare(path, content) }));
@@ -19,7 +20,7 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
   if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
 
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, "");
-  // Those outside come last: the environment, which is complete by then, must name them.
+  // Write files outside the working directory last: the environment must name them, and is restored by then.
   files.sort((a, b) => Number(isAbsolute(a.path)) - Number(isAbsolute(b.path)));
   return files.map(({ path, content, found }) => {
     if (found === "same") return `unchanged  ${path}`;

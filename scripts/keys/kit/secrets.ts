@@ -1,4 +1,4 @@
-/** The secret store's content, into a kit and back. */
+/** Copies the secret store's contents into a recovery kit, and back. */
 import { ProblemError } from "../../../contracts/problem";
 import { SECRETS } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
@@ -15,8 +15,8 @@ const readStored = async (store: SecretStore) =>
   new Map(await Promise.all(PATHS.map(async (path) => [path, await store.read(path)] as const)));
 
 /**
- * Every field of every path, also those outside the catalog, such as former backup keys.
- * @returns the secrets, and what the store lacks for the jobs to start
+ * Reads every field of every secret path, including fields outside the catalog, such as former backup keys.
+ * @returns the secrets, and the names of the missing ones that jobs need in order to start
  * @throws SecretDenied
  */
 export async function readSecrets(
@@ -33,7 +33,10 @@ export async function readSecrets(
   };
 }
 
-/** Safe to repeat. Fields that only the store has stay. @returns lines that name fields, never values */
+/**
+ * Writes a kit's secrets to the store, keeping fields that only the store has. Safe to repeat.
+ * @returns status lines, which name fields but never values
+ */
 export async function restoreSecrets(
   env: Environment,
   store: SecretStore,
@@ -58,7 +61,7 @@ export async function restoreSecrets(
   if (different.length > 0 && onConflict === "refuse") throw conflictError(different);
 
   for (const { path, fields, before, written } of plans) {
-    // An empty path is written too: a job's template waits for it.
+    // Create a path even if it has no fields, because a job's template blocks until the path exists.
     if (written.length === 0 && before && !before.deleted) continue;
     await store.write(path, Object.fromEntries(written.map((field) => [field, fields[field]])), before);
     const after = await store.read(path);

@@ -1,4 +1,7 @@
-/** Whether the newest recovery kit still matches the platform, by a record on the machine that created or restored it. */
+/**
+ * Checks whether the newest recovery kit is still current, using digests saved on the machine that created or restored
+ * it.
+ */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -17,15 +20,15 @@ import { isStateFile, parseState, readKitFiles } from "./files";
 import { readSecrets } from "./secrets";
 
 export interface KitStatus {
-  /** unknown: no change was found, but something could not be compared. */
+  /** Freshness of the kit. "unknown" means that no change was found, but something could not be compared. */
   readonly state: "current" | "stale" | "missing" | "unknown";
   readonly createdAt?: string;
-  /** Paths of files, "secrets" or "cutover ledger". */
+  /** What has changed since the kit was created: file paths, "secrets" or "cutover ledger". */
   readonly changed: readonly string[];
   readonly unchecked?: string;
-  /** One line for the operator. */
+  /** One-line summary for the operator. */
   readonly text: string;
-  /** The command that creates a kit; set when it is missing or stale. */
+  /** The command that creates a new kit. Set if the kit is missing or stale. */
   readonly fix?: string;
 }
 
@@ -40,7 +43,10 @@ type KitRecord = z.infer<typeof recordSchema>;
 const recordFile = (environment: string): string => join(".gvfx", environment, "kit.json");
 const sha256 = (content: Buffer | string): string => createHash("sha256").update(content).digest("hex");
 
-/** A state counts by its content: an apply that changes nothing may still raise its serial. */
+/**
+ * Hashes each file. A Terraform state's serial is excluded, because an apply that changes nothing may still increment
+ * it.
+ */
 function digestFiles(files: Kit["files"]): KitRecord["files"] {
   return Object.fromEntries(
     [...files].map(([path, content]) => {
@@ -50,7 +56,7 @@ function digestFiles(files: Kit["files"]): KitRecord["files"] {
   );
 }
 
-/** One digest of all secrets. The generated keys are among them, so it cannot confirm a guess of a weak one. */
+/** Hashes all secrets together. The random keys among them keep the digest from confirming a guess of a weak secret. */
 function digestSecrets(secrets: KitSecrets): string {
   const fields = Object.entries(secrets).flatMap(([path, values]) =>
     Object.entries(values).map((field) => JSON.stringify([path, ...field])),
@@ -58,7 +64,10 @@ function digestSecrets(secrets: KitSecrets): string {
   return sha256(fields.sort().join());
 }
 
-/** The guardian's own entries are not a reason for a new kit. */
+/**
+ * Hashes the paths of the cutover ledger's entries. The guardian's entries are excluded, because they do not warrant a
+ * new kit.
+ */
 const digestLedger = (paths: readonly string[]): string =>
   sha256(
     paths
@@ -72,7 +81,7 @@ function readRecord(environment: string): KitRecord | undefined {
   return existsSync(file) ? recordSchema.safeParse(parseJson(readText(file))).data : undefined;
 }
 
-/** Records that this kit exists, unless a newer one does. */
+/** Saves a kit's digests on this machine, unless those of a newer kit are already saved. */
 export function recordKit({ environment, createdAt, files, secrets, cutover }: Kit): void {
   if ((readRecord(environment)?.createdAt ?? "") > createdAt) return;
   const record: KitRecord = {
@@ -86,7 +95,10 @@ export function recordKit({ environment, createdAt, files, secrets, cutover }: K
 
 export const createKitCommand = ({ name }: Pick<Environment, "name">): string => `${gvfxFor(name)} kit create FILE`;
 
-/** Never throws: what cannot be read is reported as unchecked. */
+/**
+ * Compares the recorded kit with the current files, secrets and ledger. Never throws: unreadable items are reported as
+ * unchecked.
+ */
 export async function readKitStatus(connection: Connection): Promise<KitStatus> {
   const { env } = connection;
   const unchecked: string[] = [];

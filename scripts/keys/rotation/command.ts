@@ -1,4 +1,4 @@
-/** `gvfx rotate`: keys, certificates and tokens of the cluster, each by its name. */
+/** `gvfx rotate`: rotates the cluster's keys, certificates and ACL tokens. */
 import { Argument, Command } from "commander";
 import { nextOf, SHARED_KEYS, stepOf, type SharedKey } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
@@ -29,11 +29,11 @@ export interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => Deployer;
   readonly file?: (env: Environment) => RotationFile;
   readonly management?: (connection: Connection, deployer: Deployer) => ManagementWorld;
-  /** Writes the deployed authority to its file. @returns whether the file has changed */
+  /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
   readonly followAuthority?: (env: Environment, deployer: Deployer) => Promise<boolean>;
-  /** Whether the authority's file is in use, and differs from what foundation has. */
+  /** Returns whether the CA file exists and differs from foundation's CA certificate. */
   readonly authorityIsStale?: (env: Environment, deployer: Deployer) => Promise<boolean>;
-  /** Whether legacy holds the worker's lease. */
+  /** Returns whether the legacy worker holds the worker lease. */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
 }
 
@@ -101,7 +101,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
               () => (what.includes("certificates") ? planCertificates(options) : []),
-              // Before the management token, which cutover's are replaced with.
+              // Rotate these before the management token, which is needed to replace the cutover stack's tokens.
               () =>
                 holders.length > 0
                   ? planTokens(holders, {
@@ -152,7 +152,10 @@ async function holdsLease(connection: Connection): Promise<boolean> {
   return assessLease(seen, leaseCommands(connection.env)).holder?.side === "legacy";
 }
 
-/** `gvfx authority`: for planning stacks without access to foundation's state. */
+/**
+ * `gvfx authority`: writes Nomad's CA certificate to a file, so that other stacks can be planned without foundation's
+ * state.
+ */
 export function authorityCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
   return declareExitCodes(new Command("authority"), { onError: EXIT.failed })

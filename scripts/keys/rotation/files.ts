@@ -1,4 +1,4 @@
-/** The environment's files that a rotation keeps: which generations are in use, and the authority. */
+/** The files that a rotation updates: the record of key generations in use, and the CA certificate. */
 import { existsSync } from "node:fs";
 import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
@@ -16,7 +16,9 @@ export function rotationFile({ nomad: { rotationFile: path } }: Environment): Ro
   };
 }
 
-/** Writes the authority that foundation's outputs name where the other stacks look for it. @returns whether it was another before */
+/**
+ * Writes foundation's `nomad-ca` output to the CA file that the other stacks read. Returns whether the file changed.
+ */
 export async function writeCaFile(
   { name, nomad: { authorityFile } }: Environment,
   deployer: Pick<Deployer, "outputs">,
@@ -31,7 +33,7 @@ export async function writeCaFile(
   return true;
 }
 
-/** Whether the file is in use, and holds something else than what is deployed. */
+/** Returns whether the CA file exists and differs from the deployed CA certificate. */
 export async function authorityIsStale(
   { nomad: { authorityFile } }: Environment,
   deployer: Pick<Deployer, "outputs">,
@@ -40,7 +42,10 @@ export async function authorityIsStale(
   return pemOf(readText(authorityFile)) !== pemOf((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
 }
 
-/** Where the environment has the authority in a file, it is kept to what is deployed: in a rotation, after each of its deploys. */
+/**
+ * Updates the CA file with the deployed certificate, if the environment uses that file. A rotation calls this after
+ * each deploy.
+ */
 export async function followAuthority(env: Environment, deployer: Pick<Deployer, "outputs">): Promise<boolean> {
   return existsSync(env.nomad.authorityFile) && (await writeCaFile(env, deployer));
 }

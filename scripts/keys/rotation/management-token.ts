@@ -1,22 +1,26 @@
 /**
- * Replaces the secret that the ACLs were turned on with, Nomad's management token. Nomad takes another one while a file
- * on its leader says so (`acl-bootstrap-reset`); what Terraform asks Nomad with is known before it is planned with.
+ * Rotates Nomad's management token, which is its ACL bootstrap secret. Nomad accepts a new bootstrap while the file
+ * `acl-bootstrap-reset` exists on its leader. The new secret is applied first, because Terraform needs it to plan
+ * everything else.
  */
 import type { Rotation } from "../../../contracts/rotation";
 import type { Steps } from "../../procedure/step";
 import type { Deployer } from "../../systems/terraform/terraform";
 import { requireDeployed, type RotationFile } from "./shared-keys";
 
-/** The cluster, as far as a new management token is given to it. */
+/** The cluster operations needed to install a new Nomad management token. */
 export interface ManagementWorld {
-  /** Whether Nomad takes the token for one of management. */
+  /** Returns whether Nomad accepts the token as a management token. */
   manages(token: string): Promise<boolean>;
-  /** What `nomad acl bootstrap` names in its error. */
+  /** Returns the ACL bootstrap reset index, which `nomad acl bootstrap` reports in its error. */
   resetIndex(): Promise<number>;
-  /** Lets Nomad's leader take another secret, until `close`. @param token of management, to move the leadership to a node that can be logged in to */
+  /**
+   * Allows a new ACL bootstrap by writing the reset file, until `close` removes it.
+   * @param token a management token, used to move the leadership to a node that is accessible over SSH
+   */
   open(index: number, token: string): Promise<void>;
   close(): Promise<void>;
-  /** Removes every token of management that an ACL bootstrap made, but for this one. @returns how many */
+  /** Deletes every bootstrap management token except the given one. Returns the number deleted. */
   removeOthers(token: string): Promise<number>;
 }
 
@@ -29,7 +33,7 @@ export interface ManagementOptions {
 
 const OUTPUT = "management-token";
 
-/** @throws Error when foundation is not deployed */
+/** Returns the steps that rotate Nomad's management token. @throws Error if foundation is not deployed */
 export async function planManagementToken({ deployer, file, world, say }: ManagementOptions): Promise<Steps> {
   await deployer.synthesize();
   const before = (await deployer.outputs("foundation"))[OUTPUT];
@@ -54,11 +58,12 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
 
   async function bootstrap(): Promise<void> {
     if (!(await world.manages(before))) return;
-    // A killed run may have left the reset file, with which the query for the index would bootstrap the ACLs.
+    // Remove any reset file that a killed run left. With it in place, querying the reset index would bootstrap the
+    // ACLs.
     await world.close();
     await world.open(await world.resetIndex(), before);
     try {
-      // On its own: while the new secret is unknown, a plan of all the rest would ask Nomad without a token.
+      // Apply only these targets: while the new secret is unknown, a full plan would query Nomad without a token.
       await deployer.apply("foundation", {
         targets: [...currentSecret(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
       });
@@ -88,7 +93,7 @@ function currentSecret(deployer: Deployer): readonly string[] {
   return deployer.addresses("foundation", /\/acl\/secret(-\d+)?$/);
 }
 
-/** Whether an earlier run has written the next generation, and not come to its end. */
+/** Returns whether an earlier run wrote the token's next generation but did not finish deploying it. */
 async function wasInterrupted(deployer: Deployer): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>
     /^random_bytes\.acl_secret/.test(address),

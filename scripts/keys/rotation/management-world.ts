@@ -1,4 +1,4 @@
-/** The cluster as the rotation of its management token sees it: Nomad by what foundation's state says, and the nodes by SSH. */
+/** Implements the cluster operations of a management token rotation, through Nomad's API and SSH to the app nodes. */
 import { quoted } from "../../../contracts/shell";
 import { withoutCredentials } from "../../systems/credentials";
 import type { Connection } from "../../systems/connection";
@@ -9,7 +9,10 @@ import type { Deployer } from "../../systems/terraform/terraform";
 import type { ManagementWorld } from "./management-token";
 import { NomadAcl } from "../../systems/nomad/acl";
 
-/** @param deployer whose state names the authority of Nomad's certificates */
+/**
+ * Creates the client that resets Nomad's ACL bootstrap.
+ * @param deployer supplies Nomad's CA certificate from foundation's outputs
+ */
 export function managementWorld({ env, machine, variables }: Connection, deployer: Deployer): ManagementWorld {
   const endpoint = async (token: string): Promise<NomadEndpoint> => ({
     addresses: [env.nomad.address],
@@ -25,7 +28,7 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
     manages: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
       const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
-      // Its answer is a token: it is not repeated, and removed with the others when the rotation is done.
+      // A successful response contains a token, so it is not printed. The rotation's last step deletes that token.
       if (status === 200)
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
@@ -40,7 +43,8 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
       return Number(index);
     },
     async open(index, token) {
-      // The witness has no login that an environment knows: its host key is made by the deploy.
+      // The leader must be an app node. The environment has no SSH login for the witness, whose host key the deploy
+      // generates.
       const nomad = new NomadOperator(await endpoint(token));
       const servers = await nomad.servers();
       if (!appNodes.includes(servers.find(({ leader }) => leader)?.name ?? "")) {
@@ -51,7 +55,7 @@ export function managementWorld({ env, machine, variables }: Connection, deploye
           );
         await nomad.transferLeadership(next.id);
       }
-      // On both: the leadership may move between here and the deploy.
+      // Write the file on both app nodes, because the leadership may move before the deploy.
       for (const node of appNodes) await onNode(node, `umask 077; printf %s ${index} >${quoted(file)}`);
     },
     async close() {

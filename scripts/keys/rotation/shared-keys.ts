@@ -1,7 +1,7 @@
 /**
- * Rotates the keys that every node has: the authority and the gossip key. That takes three deploys of foundation. Each
- * deploy brings one node after the other to keys that all others accept already. The environment's file records the last
- * step, so the same command continues after a crash, or after another operator's deploy.
+ * Rotates the keys that all nodes share: the CA and the gossip key. This takes three deploys of foundation, each of
+ * which moves one node at a time to keys that all other nodes already accept. The rotation file records the last step,
+ * so the same command resumes after a crash, or after another operator's deploy.
  */
 import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
 import type { Steps } from "../../procedure/step";
@@ -19,7 +19,7 @@ export interface SharedKeysOptions {
   readonly say: (line: string) => void;
   /** Only write the next step to the file; a pull request deploys it. @default false */
   readonly writeOnly?: boolean;
-  /** Called after each deploy: the authority may have changed. @default nothing */
+  /** Called after each deploy, because the CA may have changed. @default no-op */
   readonly deployed?: () => Promise<void>;
 }
 
@@ -30,8 +30,9 @@ const DONE: Readonly<Record<Step, string>> = {
 };
 
 /**
- * @param keys which are to be rotated, together
- * @throws Error when foundation has other changes, or another rotation is in progress
+ * Returns the steps that rotate the shared keys, or that resume their rotation.
+ * @param keys the keys to rotate together
+ * @throws Error if foundation has undeployed changes, or another rotation is in progress
  */
 export async function planSharedKeys(
   keys: readonly SharedKey[],
@@ -54,10 +55,13 @@ export async function planSharedKeys(
     return planDeploys(rotating);
   }
   say(`resuming ${inProgress.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
-  // The step that was written last may not be deployed, or only in part.
+  // The last recorded step may be undeployed, or only partly deployed.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
-  /** Keys may be at different steps, so the file decides after each deploy which of them need another. */
+  /**
+   * Plans the next deploy. Keys may be at different steps, so the rotation file is reread after each deploy to see
+   * which need another.
+   */
   function planDeploys(remaining: readonly SharedKey[]): Steps {
     if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];
     const run = async (): Promise<void> => {
@@ -91,7 +95,10 @@ export async function planSharedKeys(
   }
 }
 
-/** @throws Error when a stack has changes that are not deployed: they would be deployed with a rotation, unseen */
+/**
+ * Checks that a stack has no undeployed changes, which a rotation would deploy without review.
+ * @throws Error if it has any
+ */
 export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "gvfx">, stack: StackId): Promise<void> {
   if (await deployer.hasChanges(stack))
     throw new Error(
@@ -102,7 +109,7 @@ export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "g
     );
 }
 
-/** As it is written on the command line. */
+/** Returns a shared key's name on the command line. */
 export function nameOf(key: SharedKey): string {
   return key === "gossipKey" ? "gossip-key" : key;
 }

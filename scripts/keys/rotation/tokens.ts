@@ -1,13 +1,13 @@
-/** Replaces ACL tokens that the stacks make: the next deploy's are others, and the old ones are void. */
+/** Rotates the ACL tokens and node certificates that the stacks create, by replacing their Terraform resources. */
 import type { Steps } from "../../procedure/step";
 import type { Deployer, StackId } from "../../systems/terraform/terraform";
 import { requireDeployed } from "./shared-keys";
 
 interface Holder {
   readonly stack: StackId;
-  /** Construct paths of its tokens. */
+  /** Matches the construct paths of the holder's tokens. */
   readonly paths: RegExp;
-  /** Who has to be given the new one, and how; or that nobody has to: a sentence. */
+  /** Returns instructions for distributing the new token. */
   readonly then: (deployer: Deployer) => string;
 }
 
@@ -71,15 +71,15 @@ export const HOLDER_NAMES = Object.keys(HOLDERS) as readonly HolderName[];
 export interface TokenOptions {
   readonly deployer: Deployer;
   readonly say: (line: string) => void;
-  /** Whether the worker's lease is held by legacy, with the token that would be void. */
+  /** Returns whether the legacy worker holds the worker lease, with the token that would be revoked. */
   readonly legacyHolds: () => Promise<boolean>;
-  /** Receives the cutover operator's new Consul token: the command may hold its claim with the revoked one. */
+  /** Receives the cutover operator's new Consul token, because this command may hold its claim with the revoked one. */
   readonly onOperatorToken: (token: string) => void;
 }
 
 /**
- * One deploy per stack.
- * @throws Error when a stack has other changes
+ * Returns the steps that replace the named holders' ACL tokens, with one deploy per stack.
+ * @throws Error if a stack has undeployed changes
  */
 export async function planTokens(
   names: readonly HolderName[],
@@ -119,7 +119,10 @@ export async function planTokens(
   }));
 }
 
-/** Gives every node another key and certificate, of the same authority. @throws Error when foundation has other changes */
+/**
+ * Returns the step that issues every node a new key and certificate from the same CA.
+ * @throws Error if foundation has undeployed changes
+ */
 export async function planCertificates({ deployer, say }: Pick<TokenOptions, "deployer" | "say">): Promise<Steps> {
   await deployer.synthesize();
   await requireDeployed(deployer, "foundation");

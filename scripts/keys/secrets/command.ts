@@ -1,4 +1,4 @@
-/** `gvfx secrets`: what the secret store must hold is made, asked for, and looked at. No value is ever printed. */
+/** `gvfx secrets`: checks, generates, stores and rotates the platform's secrets. No value is ever printed. */
 import { Command } from "commander";
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
@@ -17,9 +17,9 @@ import { readPaths, stateOf, type SecretsState } from "./state";
 import { exitCodeOf, stateText } from "./text";
 
 export interface SecretsDependencies extends Omit<CommandIo, "readFile">, GivenDependencies {
-  /** @default the environment's */
+  /** Opens the secret store. @default the environment's store */
   readonly store?: (connection: Connection) => SecretStore;
-  /** @default Nomad's API and Consul's checks */
+  /** Creates the client that restarts jobs. @default uses Nomad's API and Consul's health checks */
   readonly restarter?: (connection: Connection) => Restarter;
 }
 
@@ -56,7 +56,8 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
   command
     .command("init")
     .description("generate or prompt for missing secrets; existing ones are kept")
-    // Not --env-file: Node 20 takes that one for its own wherever it stands, and would read the file into this process's variables.
+    // Not named --env-file: Node 20 intercepts that flag in any position, and would load the file into this process's
+    // environment.
     .option(
       "--dotenv <path>",
       "read secrets from a file of KEY=value lines, such as legacy's .env; - is standard input",

@@ -1,26 +1,29 @@
-/** Files of KEY=value lines as people save them, and the platform's secrets in them. */
+/** Parses hand-written .env files, and extracts the platform's secrets from them. */
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 
 interface Assignment {
   readonly key: string;
   readonly value: string;
-  /** With its quotes, and what follows them but a comment. */
+  /** Raw value, including quotes, without a trailing comment. */
   readonly written: string;
-  /** Of its first and of its last line, from 1. */
+  /** First and last line number of the assignment, starting at 1. */
   readonly lines: readonly [number, number];
 }
 
 export interface Dotenv {
   readonly assignments: readonly Assignment[];
-  /** Lines that are none, from 1: neither empty nor a comment. */
+  /** Numbers, starting at 1, of the lines that are not an assignment, a comment or blank. */
   readonly strays: readonly number[];
 }
 
-/** "[production]", as in files that systemd and others read. */
+/** Matches a section header such as "[production]", as used in systemd and INI files. */
 const SECTION = /^\[[^\]]*\]$/;
 const COMMENT = /^(\s+#.*)?$/;
 
-/** Node's own parser takes a line without "=" for the beginning of the next one's key, and a byte-order mark for part of the first. */
+/**
+ * Parses a .env file. Node's own parser is avoided: it joins a line without "=" to the next key, and a byte-order mark
+ * to the first key.
+ */
 export function readDotenv(text: string): Dotenv {
   const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
   const assignments: Assignment[] = [];
@@ -47,15 +50,18 @@ export function readDotenv(text: string): Dotenv {
   return { assignments, strays };
 }
 
-/** The last assignment of a key wins. */
+/** Returns a .env file's values by key. The last assignment of a key wins. */
 export function variablesIn({ assignments }: Dotenv): Readonly<Record<string, string>> {
   return Object.fromEntries(assignments.map(({ key, value }) => [key, value]));
 }
 
-/** Begins another variable, so a quote above was forgotten; a key's last line in base64 may end with "=" too. */
+/**
+ * Matches the start of another assignment, which indicates an unclosed quote above. A base64 line that ends with "="
+ * does not match.
+ */
 const ANOTHER = /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=(?!=?\s*$)/;
 
-/** Index of the line that ends a value in quotes; undefined for one without, or that nothing ends. */
+/** Returns the index of the line that closes a quoted value, or undefined if the value is unquoted or never closed. */
 function closingLine(lines: readonly string[], at: number, first: string): number | undefined {
   if (!/^['"`]/.test(first)) return undefined;
   if (first.includes(first[0], 1)) return at;
@@ -64,10 +70,11 @@ function closingLine(lines: readonly string[], at: number, first: string): numbe
 }
 
 /**
- * What a file has of the app's secrets, and of those that only a person has. API_TOKEN is among them: who calls
- * legacy's API by it goes on with it. Passwords of the data plane are not: legacy's own are other users' in another place.
- * @param file its name, for sentences. @param say told what was passed over
- * @throws Error for a value that programs read differently
+ * Extracts the app's secrets and the operator-supplied secrets from a .env file. API_TOKEN is included, so that clients
+ * of legacy's API keep working. Data-plane passwords are not, because legacy's belong to other users on other servers.
+ * @param file the file's name, for messages
+ * @param say receives warnings about skipped lines and repeated keys
+ * @throws Error for a value that dotenv parsers would read differently
  */
 export function secretsIn(
   { assignments, strays }: Dotenv,
@@ -115,7 +122,10 @@ export function secretsIn(
   return taken;
 }
 
-/** @throws Error when a file may have a value after all, instead of which another would be made */
+/**
+ * Checks that a secret is really absent from a .env file before a new value is generated.
+ * @throws Error if a similarly spelled key or an unparsable line may hold it
+ */
 export function mustLack({ assignments, strays }: Dotenv, file: string, field: string): void {
   const plain = (key: string): string => key.replace(/[^a-z0-9]/gi, "").toUpperCase();
   const other = assignments.find(({ key }) => key !== field && plain(key) === plain(field));
@@ -136,10 +146,13 @@ export function isGivenByFile({ origin, path }: Secret): boolean {
   return origin === "operator" || (origin === "generated" && path.startsWith("app/"));
 }
 
-/** What a wrong encoding, a web page or a word processor puts into a value. */
+/** Matches characters that a wrong encoding, a web page or a word processor introduces into a value. */
 const FOREIGN = /[\uFFFD\u201C\u201D\u2018\u2019\p{Cf}]|(?! )\p{Zs}/u;
 
-/** Whether a shell, Bun, systemd and Node read a value alike: with nothing in it that one of them takes for a comment, a variable or an escape. */
+/**
+ * Returns whether a shell, Bun, systemd and Node all parse a raw value identically: none may see a comment, a variable
+ * or an escape in it.
+ */
 function isPlain(value: string): boolean {
   return /^(?:[^\s#$'"`\\]*|'[^'\\\n]*'|"[^"$`\\\n]*")$/.test(value);
 }

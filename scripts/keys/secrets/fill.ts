@@ -1,4 +1,6 @@
-/** Writes missing secrets to the secret store: generated ones, and those that an operator gives. Existing ones are never overwritten unasked. */
+/**
+ * Writes generated and operator-supplied secrets to the secret store. Existing values are overwritten only on request.
+ */
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import { JOBS, jobsOf } from "../../../contracts/services";
@@ -7,19 +9,24 @@ import { secretLocation, secretTokenVariable, type SecretStore, type StoredSecre
 import { readPaths, stateOf, valuesOf, type AtPath } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
-/** Asks for a secret. @param required whether a job cannot do its work without it @returns undefined when it is left out for now, or made here */
+/**
+ * Supplies the value of a missing secret.
+ * @param required whether a job needs the secret in order to work
+ * @returns undefined to skip the secret, or to have it generated
+ */
 export type Ask = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
 export interface Filled {
   /** Fields that were written, in the order of the catalog. */
   readonly written: readonly string[];
-  /** Paths that were made although nothing is in them yet: their readers' templates wait for the path. */
+  /** Paths that were created without fields, because job templates block until their path exists. */
   readonly emptyPaths: readonly string[];
 }
 
 /**
- * Asks for each missing secret that is not derived from others, generates what it can where none is given, and writes each path once.
- * @throws Error when the store refuses; what was written before stays, and the same command goes on
+ * Fills in the missing secrets: requests each non-derived value, generates it if possible when none is supplied, and
+ * writes each path once.
+ * @throws Error if the store refuses a write. Earlier writes remain, and repeating the command resumes
  */
 export async function fillSecrets(env: Environment, store: SecretStore, ask: Ask): Promise<Filled> {
   const paths = await readPaths(store);
@@ -98,10 +105,13 @@ export async function putSecrets(
   return written.map(({ field }) => field);
 }
 
-/** Every reader of these but Postgres gets them inside a URL. */
+/** Passwords that every job except Postgres receives inside a connection URL. */
 const URL_PASSWORDS: readonly string[] = ["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"];
 
-/** The templates' `urlquery` writes a space as "+", which a URL's password keeps. Changing them would restart Convex. */
+/**
+ * Rejects a database password that contains a space. The job templates' `urlquery` encodes it as "+", which a URL's
+ * password does not decode. Changing the templates would restart Convex.
+ */
 function refuseSpaceInUrl(env: Environment, { field, readers }: Secret, value: string): void {
   if (!URL_PASSWORDS.includes(field) || !value.includes(" ")) return;
   const jobs = readers.filter((job) => job !== JOBS.postgres && jobsOf(env).includes(job));
@@ -115,7 +125,10 @@ function refuseSpaceInUrl(env: Environment, { field, readers }: Secret, value: s
   );
 }
 
-/** A new version would hide the deleted one, whose values the backups and databases still need. */
+/**
+ * Refuses to write to soft-deleted Vault paths. A new version would hide the deleted values, which backups and
+ * databases still need.
+ */
 function refuseDeleted(deleted: readonly (readonly [path: string, undelete: string])[]): void {
   if (deleted.length === 0) return;
   const paths = deleted.map(([path]) => path);
@@ -129,7 +142,10 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
   );
 }
 
-/** A backup's repository, and its copy in S3, keep the old key until the next run of the backup changes it. */
+/**
+ * Returns the field that preserves the previous backup keys when BACKUP_KEY is replaced. The repository and its S3 copy
+ * use the old key until the next backup run.
+ */
 function keptBeside({ field }: Secret, at: AtPath): (readonly [string, string])[] {
   const fields = at === undefined || at === "unreadable" ? {} : at.fields;
   if (field !== "BACKUP_KEY" || !fields.BACKUP_KEY) return [];

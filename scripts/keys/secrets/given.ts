@@ -1,4 +1,4 @@
-/** Where the value of a secret comes from: a file, standard input, another Vault, or a person. */
+/** Reads a secret's value from a file, standard input, another Vault, or a prompt. */
 import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { decoded } from "../../../contracts/text-file";
@@ -8,11 +8,14 @@ import { VaultClient } from "../../systems/vault";
 
 export interface GivenDependencies {
   readonly readFile?: (path: string) => string;
-  /** All of standard input. By its descriptor: /dev/stdin cannot be opened where it is a socket. */
+  /** Reads all of standard input. Uses the file descriptor, because /dev/stdin cannot be opened if it is a socket. */
   readonly readInput?: () => string;
-  /** Another Vault, by SOURCE_VAULT_TOKEN. */
+  /** Connects to the Vault named by `--from-vault`, using SOURCE_VAULT_TOKEN. */
   readonly otherVault?: (address: string) => Pick<VaultClient, "readFields">;
-  /** Hidden; undefined where nobody can be asked. @default a prompt, where there is a terminal */
+  /**
+   * Prompts without echo. Undefined in a non-interactive session.
+   * @default a terminal prompt, if there is a terminal
+   */
   readonly prompt?: ((message: string) => Promise<string>) | undefined;
 }
 
@@ -40,12 +43,15 @@ export class GivenValues {
           : undefined;
   }
 
-  /** @param path - is standard input */
+  /** Reads a file as text. The path "-" means standard input. */
   textOf(path: string): string {
     return path === "-" ? this.readInput() : this.readFile(path);
   }
 
-  /** By the one way that was named, or else by a person. @throws Error when it would be empty */
+  /**
+   * Reads a secret's value from the source that the flags name, or else prompts for it.
+   * @throws Error if the value is empty
+   */
   async value(field: string, { file, fromVault, from }: Ways = {}): Promise<string> {
     if (file !== undefined && fromVault !== undefined) throw new Error("--file cannot be used with --from-vault");
     if ((fromVault === undefined) !== (from === undefined))
@@ -83,7 +89,7 @@ export class GivenValues {
   }
 }
 
-/** For sentences. */
+/** Returns a path for use in messages, showing "-" as "standard input". */
 export function nameOfFile(path: string): string {
   return path === "-" ? "standard input" : path;
 }

@@ -1,4 +1,4 @@
-/** The work of `gvfx secrets init`, which a first deploy does too. */
+/** Implements `gvfx secrets init`, which also runs as part of a first deploy. */
 import type { Environment } from "../../../environments/schema";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../systems/legacy/settings/report";
@@ -15,17 +15,17 @@ export interface SecretInput {
   readonly file: string;
   /** Fields that the file sets. */
   readonly fieldsInFile: readonly string[];
-  /** By field: the file's, and any that were asked for earlier. */
+  /** Secret values by field, from the file and from earlier prompts. */
   readonly values: ReadonlyMap<string, string>;
   readonly dotenv?: Dotenv;
-  /** Absent where nobody can be asked. */
+  /** Prompts for a value. Absent in a non-interactive session. */
   readonly prompt?: GivenValues["prompt"];
 }
 
 /**
- * Reads and validates the .env file now. Prompts come later, and only for secrets that are missing.
- * @param dotenv its path; - is standard input
- * @throws Error when the file cannot be read, or has an ambiguous value
+ * Reads and validates the .env file. Prompts come later, and only for missing secrets.
+ * @param dotenv the file's path, or "-" for standard input
+ * @throws Error if the file cannot be read, or has an ambiguous value
  */
 export function readSecretInput(
   given: GivenValues,
@@ -38,14 +38,17 @@ export function readSecretInput(
   return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
 }
 
-/** Lists the file's other settings, which are not imported, where they differ from the platform's. */
+/** Lists the .env file's non-secret settings that differ from the platform's. They are not imported. */
 export function describeSettings(env: Environment, { dotenv }: SecretInput): string[] {
   if (!dotenv || env.legacy.retired) return [];
-  // The file may be only one of legacy's, or hold nothing but secrets.
+  // Compare partially: the file may be only one of legacy's .env files, or hold only secrets.
   return formatDifferences(compareSettings(variablesIn(dotenv), env, { partial: true }));
 }
 
-/** Takes a missing secret from the input, or prompts for it if it is required and cannot be generated. */
+/**
+ * Returns a function that takes a missing secret from the input, or prompts for it if it is required and cannot be
+ * generated.
+ */
 export function askFrom({ file, values, dotenv, prompt }: SecretInput): Ask {
   return async (secret, required) => {
     const { field, purpose, origin } = secret;
@@ -56,7 +59,7 @@ export function askFrom({ file, values, dotenv, prompt }: SecretInput): Ask {
   };
 }
 
-/** Writes the missing secrets, and never replaces one. Safe to repeat. @returns the state afterwards */
+/** Writes the missing secrets without replacing any, and returns the store's resulting state. Safe to repeat. */
 export async function initSecrets(
   env: Environment,
   store: SecretStore,

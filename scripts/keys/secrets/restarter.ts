@@ -1,4 +1,4 @@
-/** The jobs as an operator restarts them: by Nomad's API, Consul's health checks and the worker's lease. */
+/** Restarts jobs through Nomad's API, and observes them through Consul's health checks and the worker lease. */
 import { setTimeout as pause } from "node:timers/promises";
 import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
@@ -15,12 +15,12 @@ import { NomadOperator } from "../../systems/nomad/operator";
 import type { Restarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
-/** A backup of everything, and the check of its repository. */
+/** Timeout for a periodic job's run: long enough for a full backup and its repository check. */
 const RUN_WITHIN = Duration.minutes(30);
 const STOPPED_WITHIN = Duration.seconds(30);
 const LOOK_EVERY = Duration.seconds(2);
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/** Creates a job restarter that uses the operator's tokens. @throws MissingCredential, or Error if the lab is down */
 export function operatorRestarter(connection: Connection): Restarter {
   const nomad = new NomadOperator(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
@@ -47,7 +47,7 @@ export function operatorRestarter(connection: Connection): Restarter {
         ...servicesOf(job).map(passing),
       ]);
       if (!registered || registered.Stop) return [];
-      // Nomad registers an allocation's service under an id that holds the allocation's.
+      // Nomad registers a service under an id that contains the allocation's id.
       const there = copies.map(({ id, runs }) => ({
         id,
         well: runs && services.every((instances) => instances.some(({ Service }) => Service.ID.includes(id))),

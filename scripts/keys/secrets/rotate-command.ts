@@ -61,7 +61,11 @@ interface RotateFlags {
   readonly yes: boolean;
 }
 
-/** @returns what gives a secret's new value, undefined for one that is made here. @throws Error before anything is done */
+/**
+ * Validates the input options of `secrets rotate`, and returns a function that supplies each secret's new value, or
+ * undefined if it is to be generated.
+ * @throws Error for invalid input, before anything is changed
+ */
 async function givenValues(
   fields: readonly string[],
   { file, dotenv }: RotateFlags,
@@ -82,7 +86,8 @@ async function givenValues(
       `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, so the value in ${nameOfFile(file ?? dotenv!)} would be ignored. Nothing was changed.\nFix: remove it from the input`,
     );
   const inFile = read && secretsIn(read, nameOfFile(dotenv!), logError);
-  // Read before an interrupt is waited with: until the value is there, it ends the command.
+  // Read the value before the procedure traps interrupts, so that Ctrl-C still ends the command while it waits for
+  // input.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
   if (inFile) {
     const lacking = named.filter(({ field, origin }) => origin === "operator" && !inFile.has(field));

@@ -1,4 +1,4 @@
-/** Replaces secrets, and restarts exactly the jobs that read them, one copy at a time. */
+/** Replaces secrets, and restarts exactly the jobs that read them, one replica at a time. */
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
@@ -12,32 +12,34 @@ import { putSecrets } from "./fill";
 import { readPaths, stateOf } from "./state";
 import { derivationOf, generatedValue } from "./values";
 
-/** A copy of a job that there should be. */
+/** The status of one desired replica of a job. */
 export interface RunningReplica {
-  /** Empty when Nomad has not placed the copy. */
+  /** Allocation id, or empty if Nomad has not placed the replica. */
   readonly id: string;
-  /** Runs, and its checks in Consul pass where it has any. */
+  /** Whether the allocation is running and its Consul checks, if any, pass. */
   readonly well: boolean;
 }
 
-/** What runs the jobs. */
+/** The Nomad and Consul operations that a rolling restart needs. */
 export interface Restarter {
-  /** As many as the job asks for, well or not; none when the job is not deployed. */
+  /** Returns one entry per desired replica, healthy or not. Empty if the job is not deployed. */
   copies(job: JobName): Promise<readonly RunningReplica[]>;
-  /** Whether a run of a periodic job is under way. */
+  /** Returns whether a run of a periodic job is in progress. */
   underWay(job: JobName): Promise<boolean>;
-  /** Stops a copy, which is placed anew and reads its secrets then. */
+  /** Stops an allocation. Nomad replaces it, and the replacement reads the current secrets. */
   stop(copy: string): Promise<void>;
-  /** Copy that holds the worker's lease; undefined while nobody does, or while it is legacy. */
+  /**
+   * Returns the id of the allocation that holds the worker lease, or undefined if the lease is free or held by legacy.
+   */
   leaseHolder(): Promise<string | undefined>;
-  /** Has a periodic job run now, and waits for its end. @throws Error when it fails */
+  /** Forces a run of a periodic job, and waits until it ends. @throws Error if the run fails */
   runNow(job: JobName): Promise<void>;
-  readonly clock: { /** Milliseconds that only go forward. */ now(): number; wait(ms: number): Promise<void> };
+  readonly clock: { /** Monotonic time in milliseconds. */ now(): number; wait(ms: number): Promise<void> };
 }
 
 /**
- * Servers before their clients: a server with the new password accepts each client that restarts with it.
- * The worker is last, so its hand-over meets an API and a data plane that are well. Scheduled jobs are left out:
+ * Restart order. Servers precede their clients, so that a client restarted with a new password finds a server that
+ * accepts it. The worker is last, so that its handover finds a healthy API and data plane. Periodic jobs are omitted:
  * they read their secrets at every run.
  */
 const ORDER: readonly JobName[] = [
@@ -56,14 +58,17 @@ const ORDER: readonly JobName[] = [
 ];
 const SCHEDULED: readonly JobName[] = [JOBS.backup, JOBS.images, JOBS.binanceBackfill];
 
-/** Names, not secrets: a new name would make a second user, and the old user would stay. */
+/**
+ * Maps each user name or key id to its password. Names are not rotated: a new one would create a second user and leave
+ * the old one.
+ */
 const NAMES: Readonly<Record<string, string>> = {
   MINIO_ROOT_USER: "MINIO_ROOT_PASSWORD",
   AWS_ACCESS_KEY_ID: "AWS_SECRET_ACCESS_KEY",
   BACKUP_STORE_KEY_ID: "BACKUP_STORE_SECRET",
 };
 
-/** Secrets that can be replaced; the others are derived from these, or are names. */
+/** The secrets that can be rotated: all except derived values and user names. */
 export const ROTATABLE: readonly Secret[] = SECRETS.filter(
   ({ field, origin }) => origin !== "derived" && !Object.hasOwn(NAMES, field),
 );
@@ -80,20 +85,20 @@ export interface RestartOptions extends Pick<Procedure, "claim"> {
 export interface RotateOptions extends RestartOptions {
   readonly env: Environment;
   readonly store: SecretStore;
-  /** A new value of a secret. @returns undefined when it is to be generated */
+  /** Supplies a secret's new value, or undefined to have it generated. */
   readonly given: (secret: Secret) => Promise<string | undefined>;
 }
 
 export interface Rotated {
   readonly written: readonly string[];
   readonly restarted: readonly JobName[];
-  /** Jobs that have the new value from their next run on. */
+  /** Periodic jobs, which pick up the new value at their next run. */
   readonly scheduled: readonly JobName[];
 }
 
 /**
- * @returns secrets that can be rotated
- * @throws Error that lists what is wrong with the fields, all at once
+ * Resolves field names to secrets that can be rotated.
+ * @throws Error that lists every unknown or non-rotatable field
  */
 export function rotatable(fields: readonly string[]): readonly Secret[] {
   const problems = fields.flatMap((field) => {
@@ -111,7 +116,11 @@ export function rotatable(fields: readonly string[]): readonly Secret[] {
   return [...new Set(fields)].map((field) => SECRETS.find((one) => one.field === field)!);
 }
 
-/** @throws Error if a secret is missing, the store refuses, or a job is not healthy in time. It names the jobs left for `gvfx secrets restart` */
+/**
+ * Replaces the given secrets, and restarts the jobs that read them.
+ * @throws Error if a secret is missing, the store refuses, or a job is not healthy in time. It names the jobs left for
+ * `gvfx secrets restart`
+ */
 export async function rotateSecrets(fields: readonly string[], options: RotateOptions): Promise<Rotated> {
   const { env, store, restarter, say } = options;
   const restart = new RollingRestart(options);
@@ -128,7 +137,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
     );
     backupPending = written.includes("BACKUP_KEY");
   };
-  // Not left to its schedule: until a run has changed the repository's key, a restore needs the old one.
+  // Run the backup now instead of on schedule: until it has changed the repository's key, a restore needs the old key.
   const runBackup = async (): Promise<void> => {
     backupPending = false;
     readers = readers.filter((job) => job !== JOBS.backup);
@@ -176,7 +185,7 @@ async function prepareValues(
   return values;
 }
 
-/** Jobs that read a secret, in the order in which they are restarted. */
+/** Returns the jobs that read any of the secrets, in restart order. */
 function readersOf(env: Environment, secrets: readonly Secret[]): readonly JobName[] {
   const deployed = jobsOf(env);
   return [...ORDER, ...SCHEDULED].filter(
@@ -184,7 +193,10 @@ function readersOf(env: Environment, secrets: readonly Secret[]): readonly JobNa
   );
 }
 
-/** A rotation repairs nothing: while one copy is not well, it could stop the last good one. */
+/**
+ * Checks that every replica is healthy and no periodic run is in progress. Otherwise a restart could stop the last
+ * healthy replica.
+ */
 async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): Promise<void> {
   const unhealthy: string[] = [];
   for (const job of jobs.filter((one) => !SCHEDULED.includes(one)))
@@ -201,8 +213,9 @@ async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): P
 }
 
 /**
+ * Restarts jobs one replica at a time.
  * @returns the jobs that had replicas to restart
- * @throws Error if one is not healthy in time, or Interrupted. Either names the jobs that are left
+ * @throws Error if a job is not healthy in time, or Interrupted. Both name the remaining jobs
  */
 export function restartJobs(jobs: readonly JobName[], options: RestartOptions): Promise<readonly JobName[]> {
   const restart = new RollingRestart(options);
@@ -212,7 +225,7 @@ export function restartJobs(jobs: readonly JobName[], options: RestartOptions): 
 interface Replica {
   readonly job: JobName;
   readonly id: string;
-  /** From 1 to `count`. */
+  /** The round in which this replica is restarted, from 1 to `count`. */
   readonly round: number;
   readonly count: number;
 }
@@ -220,7 +233,10 @@ interface Replica {
 const listJobs = (replicas: readonly Replica[]): JobName[] =>
   ORDER.filter((job) => replicas.some((replica) => replica.job === job));
 
-/** One replica of each job per round. Where jobs share a secret, a caller finds a server with its own value in every round but the last. */
+/**
+ * Restarts one replica of each job per round. If jobs share a secret, a client can therefore reach a server with the
+ * same value in every round but the last.
+ */
 class RollingRestart {
   private readonly replicas: Replica[] = [];
 
@@ -234,7 +250,7 @@ class RollingRestart {
       for (const [index, { id }] of copies.filter((copy) => copy.id !== "").entries())
         this.replicas.push({ job, id, round: index + 1, count: copies.length });
     }
-    // The sort is stable, so each round keeps ORDER.
+    // The sort is stable, so each round keeps RESTART_ORDER.
     this.replicas.sort((a, b) => Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) || a.round - b.round);
     return this.replicas.map(({ job, id, round, count }) => ({
       id,
@@ -251,7 +267,10 @@ class RollingRestart {
     }));
   }
 
-  /** @param steps include those of `plan` @returns the restarted jobs */
+  /**
+   * Runs a restart procedure, and returns the restarted jobs.
+   * @param steps must include the steps from `plan`
+   */
   async run(steps: Steps): Promise<readonly JobName[]> {
     const procedure: Procedure = {
       claim: this.options.claim,
@@ -289,7 +308,10 @@ async function replaceReplica(job: JobName, id: string, count: number, restarter
   );
 }
 
-/** The copy that holds the lease releases it when it stops, and its replacement takes it. */
+/**
+ * Restarts the worker. If it held the lease, it releases it on stopping, and this waits until the replacement has
+ * acquired it.
+ */
 async function handOverWorker(id: string, count: number, restarter: Restarter): Promise<number> {
   const held = (await restarter.leaseHolder()) === id;
   return actAndWait(
@@ -308,7 +330,7 @@ async function handOverWorker(id: string, count: number, restarter: Restarter): 
   );
 }
 
-/** @returns milliseconds that it took */
+/** Runs `act`, waits until `done` returns true, and returns the elapsed milliseconds. */
 async function actAndWait(
   { clock }: Restarter,
   problem: string,

@@ -1,4 +1,7 @@
-/** Which secrets are in the secret store, and what their absence means for each job. No value leaves this file. */
+/**
+ * Determines which secrets the store has, and which jobs are affected by the missing ones. The resulting state holds no
+ * secret values.
+ */
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
@@ -6,27 +9,30 @@ import { needsToken } from "../../../runtime/guardian/destination.mjs";
 import { SecretDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { derivationOf } from "./values";
 
-/** stale: it follows from another secret that has changed since. unreadable: the token may not look. */
+/**
+ * Status of a secret in the store. "stale": it was derived from a secret that has since changed. "unreadable": the
+ * token lacks read access.
+ */
 export type FieldState = "present" | "missing" | "stale" | "unreadable";
 
 export interface SecretState {
   readonly secret: Secret;
   readonly state: FieldState;
-  /** Whether a job, or an operator's command, cannot do without it in this environment. */
+  /** Whether a job or an operator's command needs this secret in this environment. */
   readonly required: boolean;
 }
 
 export interface SecretsState {
   readonly secrets: readonly SecretState[];
-  /** Those that the environment asks for. */
+  /** The jobs that the environment deploys. */
   readonly jobs: readonly JobName[];
-  /** Paths that are not there: a template that reads one waits for it, for ever. */
+  /** Secret paths that do not exist. A job template that reads one blocks indefinitely. */
   readonly missingPaths: readonly string[];
   /** Soft-deleted paths, each with the command that restores it. Their secrets count as missing. */
   readonly deletedPaths: ReadonlyMap<string, string>;
 }
 
-/** Optional by the catalog, and needed by what the environment asks for. */
+/** Returns the secrets that are optional in the catalog, but required by features that the environment enables. */
 function neededBy(env: Environment): ReadonlySet<string> {
   const { s3, clusterSnapshots, deadManUrl } = env.dataPlane.backup;
   const urls = [env.alerts.destination, env.alerts.deadManUrl, deadManUrl];
@@ -38,12 +44,15 @@ function neededBy(env: Environment): ReadonlySet<string> {
   ]);
 }
 
-/** A path as the store has it: undefined where nothing is, "unreadable" where the token may not look. */
+/**
+ * Result of reading a secret path: its contents, undefined if it does not exist, or "unreadable" if the token lacks
+ * access.
+ */
 export type AtPath = StoredSecret | undefined | "unreadable";
 
 const isNothing = (at: AtPath): boolean => at === undefined || (at !== "unreadable" && at.deleted === true);
 
-/** Every path of the catalog. */
+/** Reads every path in the secret catalog from the store. */
 export async function readPaths(store: SecretStore): Promise<ReadonlyMap<string, AtPath>> {
   const paths = [...new Set(SECRETS.map(({ path }) => path))].sort();
   const read = await Promise.all(
@@ -92,7 +101,7 @@ export function stateOf(env: Environment, paths: ReadonlyMap<string, AtPath>): S
   };
 }
 
-/** Values by field, of what may be read. */
+/** Returns the readable, non-empty secret values by field. */
 export function valuesOf(paths: ReadonlyMap<string, AtPath>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     SECRETS.flatMap(({ path, field }) => {
@@ -105,13 +114,16 @@ export function valuesOf(paths: ReadonlyMap<string, AtPath>): Readonly<Record<st
 
 export interface JobNeeds {
   readonly job: JobName | "operator";
-  /** It cannot start, or do what it is for, without them. */
+  /** Unavailable secrets that the job needs in order to start or work. */
   readonly lacks: readonly SecretState[];
-  /** It does less without them. */
+  /** Unavailable optional secrets, without which the job has fewer features. */
   readonly without: readonly SecretState[];
 }
 
-/** For each job what it lacks; secrets that no job reads are the operator's. Jobs that lack nothing are left out. */
+/**
+ * Groups the unavailable secrets by the job that reads them, or under "operator" if no job does. Jobs that lack nothing
+ * are omitted.
+ */
 export function needsOf({ secrets, jobs: deployed }: SecretsState): JobNeeds[] {
   const absent = secrets.filter(({ state }) => state !== "present");
   const jobs = [

@@ -1,4 +1,4 @@
-/** What the secret store lacks, for people; never a value. */
+/** Formats the report of missing secrets. It never includes a value. */
 import { pluralize } from "../../command/format";
 import { secretLocation, secretStoreName, type StoreSettings } from "../../systems/secret-store";
 import { needsOf, type SecretsState, type SecretState } from "./state";
@@ -10,7 +10,10 @@ const STATES = {
   unreadable: "this token may not read it",
 } as const;
 
-/** 0: everything that is required is there. 1: something is not. 2: the token may not look at something, and nothing else is known to be missing. */
+/**
+ * Returns the exit code of `secrets check`: 0 if all required secrets exist, 1 if any is missing or stale, otherwise 2
+ * if any is unreadable.
+ */
 export function exitCodeOf(state: SecretsState): 0 | 1 | 2 {
   const required = state.secrets.filter((secret) => secret.required);
   if (
@@ -21,7 +24,7 @@ export function exitCodeOf(state: SecretsState): 0 | 1 | 2 {
   return required.some((secret) => secret.state === "unreadable") ? 2 : 0;
 }
 
-/** How each may be brought. */
+/** Returns the command that creates or restores a missing secret. */
 function remedy({ secret: { field, path, origin } }: SecretState, { deletedPaths }: SecretsState): string {
   return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }

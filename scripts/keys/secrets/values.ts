@@ -1,33 +1,33 @@
-/** Secrets that a program can make: random ones in the form that their readers accept, and those derived from others. */
+/** Generates random secrets in the formats that their consumers accept, and computes derived secrets. */
 import { randomBytes } from "node:crypto";
 import type { Secret } from "../../../contracts/secrets";
 import { appDatabaseUrl } from "../../../constructs/jobs/postgres";
 import type { Environment } from "../../../environments/schema";
 import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 
-/** Fields whose form another program prescribes. */
+/** Generators for the secrets whose format another program dictates. */
 const FORMS: Readonly<Record<string, () => string>> = {
-  // 32 bytes of hex, facts of the Convex backend.
+  // The Convex backend requires 32 bytes, in hex.
   INSTANCE_SECRET: () => randomBytes(32).toString("hex"),
   MINIO_ROOT_USER: () => `gvfx-${randomBytes(6).toString("hex")}`,
-  // MinIO takes 3 to 20 characters.
+  // MinIO requires 3 to 20 characters.
   AWS_ACCESS_KEY_ID: () => randomBytes(10).toString("hex").toUpperCase(),
   BACKUP_STORE_KEY_ID: () => randomBytes(10).toString("hex").toUpperCase(),
 };
 
-/** 192 bits, in characters that no shell, URL or connection string has to quote. */
+/** Returns 192 random bits in hex, which needs no quoting in a shell, URL or connection string. */
 const random = (): string => randomBytes(24).toString("hex");
 
-/** A new value of a secret whose origin is "generated". */
+/** Generates a new value for a secret whose origin is "generated". */
 export function generatedValue(field: string): string {
   return (FORMS[field] ?? random)();
 }
 
 interface Derivation {
-  /** Fields that it is made of. */
+  /** The fields from which the secret is derived. */
   readonly of: readonly string[];
   readonly make: (env: Environment, from: Readonly<Record<string, string>>) => string;
-  /** Whether a value still matches those fields. */
+  /** Returns whether a stored value still matches its source fields. */
   readonly fits: (value: string, env: Environment, from: Readonly<Record<string, string>>) => boolean;
 }
 
@@ -44,13 +44,13 @@ const DERIVATIONS: Readonly<Record<string, Derivation>> = {
     of: ["INSTANCE_SECRET"],
     make: (env, { INSTANCE_SECRET }) =>
       computeAdminKey(env.dataPlane.convexInstance, parseInstanceSecret(INSTANCE_SECRET)),
-    // Two keys made from one secret differ: each contains its creation time.
+    // Decrypt the key instead of comparing it: each key contains its creation time, so two from the same secret differ.
     fits: (value, env, { INSTANCE_SECRET }) =>
       decryptAdminKey(value, parseInstanceSecret(INSTANCE_SECRET))?.instance === env.dataPlane.convexInstance,
   },
 };
 
-/** @throws Error when no derivation is defined */
+/** Returns the rule that computes a derived secret. @throws Error if none is defined */
 export function derivationOf({ field }: Pick<Secret, "field">): Derivation {
   const derivation = DERIVATIONS[field];
   if (!derivation)
