@@ -1,4 +1,7 @@
-/** Tests that drive real programs (Terraform with its providers, Nomad, Consul, HAProxy, a browser), where a machine has them. */
+/**
+ * Tests that run real programs (Terraform with its providers, Nomad, Consul, HAProxy, a browser), if they are
+ * installed.
+ */
 /** @type {import("jest").Config} */
 module.exports = {
   roots: ["<rootDir>/__tests__"],
@@ -16,7 +19,7 @@ module.exports = {
   // age-encryption is published only as ES modules.
   transformIgnorePatterns: ["/node_modules/(?!age-encryption/)"],
   moduleNameMapper: { "/stack-trace$": "<rootDir>/__tests__/no-stack-trace.cjs" },
-  // Five seconds, jest's own, is how long a slow machine with other work may take for a test that does nothing wrong.
+  // Jest's default of five seconds is too short: a correct test can take that long on a slow, busy machine.
   testTimeout: 120_000,
   maxWorkers: 2,
 };

@@ -1,7 +1,7 @@
 "use strict";
 /**
- * Runs sets of test-sets.cjs, and reports what did not run.
- * `node .ci/run-tests.cjs [--list] [SET...]`; the default is the sets of every commit.
+ * Runs the test sets in test-sets.cjs, and reports the tests that did not run.
+ * Usage: `node .ci/run-tests.cjs [--list] [SET...]`. By default, it runs the sets that are required for every commit.
  */
 const { execFileSync, spawnSync } = require("node:child_process");
 const { existsSync, mkdtempSync, readFileSync } = require("node:fs");
@@ -12,7 +12,7 @@ const { commit, scheduled } = require("./test-sets.cjs");
 
 const ROOT = join(__dirname, "..");
 const SETS = { ...commit, ...scheduled };
-/** All files of each npm script. @type {Record<string, string[]>} */
+/** Cache of the test files that each npm script selects. @type {Record<string, string[]>} */
 const listed = {};
 
 /** @param {string} name @returns {string[]} the set's files, relative to the repository */

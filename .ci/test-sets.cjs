@@ -1,5 +1,7 @@
 "use strict";
-/** Which test files run where. The selection is fixed: it does not depend on the clock or on the machine's speed. */
+/**
+ * Assigns test files to CI jobs. The assignment is fixed: it does not depend on the clock or on the machine's speed.
+ */
 
 /** Program tests that are too slow for every commit, or that test the lab's doubles and rendered pages. */
 const SCHEDULED_PROGRAMS = [
@@ -12,10 +14,10 @@ const SCHEDULED_PROGRAMS = [
   "deploy/preview/",
   "drill/report.",
   "lab/",
-  // The lifecycle test moves data on every commit.
+  // The lifecycle test already covers a data move on every commit.
   "migration/data-move/rehearsal.",
 ];
-/** Needs a checkout of the app. */
+/** Program tests that need a checkout of the app. */
 const APP_PROGRAMS = ["lab/convex/app-functions."];
 
 const labSet = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`) });

@@ -1,22 +1,28 @@
 /**
- * Where the app keeps what. Two switches of its own put data into the Postgres of TIMESCALE_URL, and both are on unless an
- * environment's tuning says otherwise, as in the app's own deployment.
+ * Environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on unless an
+ * environment's `tuning` turns them off, as in the app's own deployment.
  */
 
 export const STORE_SWITCHES = {
-  /** Off: market data is in Convex. */
+  /** Stores market data in Postgres. When off, market data is stored in Convex. */
   marketData: "TIMESCALE_MARKET_DATA_ENABLED",
-  /** Agents, runs, risk limits, alerts, gaps. Off: the app keeps no agents, and cannot trade. */
+  /**
+   * Stores agents, runs, risk limits, alerts and data gaps in Postgres. When off, the app has no agents and cannot
+   * trade.
+   */
   trading: "TIMESCALE_RL_OPS_ENABLED",
 } as const;
 export type StoreSwitch = (typeof STORE_SWITCHES)[keyof typeof STORE_SWITCHES];
 
-/** What the app's own reader takes for off. */
+/** Values that the app parses as false. */
 const OFF = ["", "0", "false", "no", "off"];
 
-/** Whether the app reads a switch as on; one that is not set is off. */
+/** Returns whether the app parses the value of a boolean variable as true. An unset variable is false. */
 export const isOn = (value: string | undefined): boolean => !OFF.includes((value ?? "").trim().toLowerCase());
 
-/** Of the app as the platform runs it. @param tuning of the API or the worker, which are equal here */
+/**
+ * Returns whether the app, as the platform runs it, stores the data that `key` controls in Postgres.
+ * @param tuning the API's or the worker's tuning; validation ensures that they agree on these switches
+ */
 export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreSwitch): boolean =>
   isOn(tuning[key] ?? "true");

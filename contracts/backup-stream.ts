@@ -1,31 +1,41 @@
 /**
- * The continuous part of a backup. A stream is one unbroken sequence of WAL, with the objects written meanwhile.
- * gvfx-backup-stream receives it into a folder of the backup volume, and gvfx-backup stores that folder in restic.
- * A base backup (backup.ts) and a later state of its stream restore any time between the two.
+ * File layout, tags and status of the continuous backup. A stream is one unbroken sequence of WAL, plus the MinIO
+ * objects written during it. gvfx-backup-stream receives it into a folder on the backup volume, and gvfx-backup stores
+ * that folder in restic. A base backup (backup.ts) and a later snapshot of its stream can restore any time between the
+ * two.
  */
 import * as z from "zod";
 import { BACKUP_MOUNT, RUN_FOLDER } from "./backup";
 
-/** Below the backup volume: one folder per stream, named by its id. */
+/** Folder on the backup volume with one subfolder per stream, named by the stream's id. */
 export const STREAMS_FOLDER = "stream";
-/** In STREAMS_FOLDER: the id of the stream that is being received. Other files there are the receiver's and the mirror's own. */
+/**
+ * File in STREAMS_FOLDER with the id of the stream being received. The other files there are private to the WAL
+ * receiver and the object mirror.
+ */
 export const CURRENT_STREAM_FILE = "current";
 
-/** In a stream's folder. Every file but those in `wal` is replaced atomically. */
+/** Names of the entries in a stream's folder. All files are replaced atomically, except those in `wal`. */
 export const STREAM_FILES = {
-  /** StreamIdentity, written once by the receiver. */
+  /** File with the StreamIdentity, written once by the WAL receiver. */
   identity: "stream.json",
-  /** WAL segments as pg_receivewal names them. The newest ends in `.partial`. */
+  /** Folder of WAL segments, named by pg_receivewal. The newest ends in `.partial`. */
   wal: "wal",
-  /** Per object version, `<name>` with its content, then `<name>.json` with a MirroredObject. `<name>` is `<modified, epoch ms>-<hash>`. */
+  /**
+   * Folder of mirrored objects. Each object version has a content file `<name>`, followed by `<name>.json` with its
+   * MirroredObject. `<name>` is `<modified, epoch ms>-<hash>`.
+   */
   objects: "objects",
-  /** From the mirror to the receiver, one ISO time by the data node's clock: every object written before it is in `objects`. */
+  /**
+   * File in which the object mirror reports its progress to the WAL receiver: an ISO time on the data node's clock.
+   * Every object written before that time is in `objects`.
+   */
   objectsUntil: "objects-until",
-  /** StreamMark, written by the receiver. */
+  /** File with the StreamMark (the newest recovery point), written by the WAL receiver. */
   mark: "mark.json",
-  /** Written by gvfx-backup: the run id of the base backup from which on the folder lacks nothing. */
+  /** File with the run id of the base backup since which the stream is complete. Written by gvfx-backup. */
   base: "base",
-  /** Written by the receiver when the stream cannot continue: the reason, in one line. */
+  /** File with a one-line reason why the stream cannot continue. Written by the WAL receiver. */
   ended: "ended",
 } as const;
 
@@ -34,20 +44,23 @@ const lsn = z.string().regex(/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/);
 
 export const streamIdentitySchema = z.object({
   version: z.literal(1),
-  /** When the stream began, in UTC: YYYYMMDDHHMMSS. */
+  /** The stream's start time in UTC, as YYYYMMDDHHMMSS. */
   id: z.string().regex(/^[0-9a-z]+$/),
   systemIdentifier: z.string().regex(/^\d+$/),
   timeline: z.number().int().positive(),
-  /** The stream holds the WAL from here on. */
+  /** First WAL position that the stream contains. */
   startLsn: lsn,
 });
 export type StreamIdentity = z.infer<typeof streamIdentitySchema>;
 
-/** The newest recovery point. */
+/** Schema of a stream's mark, which is its newest recovery point. */
 export const streamMarkSchema = z.object({
-  /** By the data node's clock. Every transaction committed before it is in `wal`, and every object written before it in `objects`. */
+  /**
+   * Recovery point, on the data node's clock. Every transaction committed before it is in `wal`, and every object
+   * written before it is in `objects`.
+   */
   time,
-  /** The server's WAL position at a moment after `time`. `wal` reaches at least this far. */
+  /** The Postgres server's WAL position shortly after `time`. The received WAL reaches at least this position. */
   lsn,
 });
 export type StreamMark = z.infer<typeof streamMarkSchema>;
@@ -63,31 +76,34 @@ export const mirroredObjectSchema = z.object({
 });
 export type MirroredObject = z.infer<typeof mirroredObjectSchema>;
 
-/** restic tag of a stream snapshot: a stream's folder at one moment, complete since its base backup. It has no SNAPSHOT_TAG. */
+/**
+ * restic tag of a stream snapshot: a copy of a stream's folder, complete since its base backup. Stream snapshots do not
+ * have SNAPSHOT_TAG.
+ */
 export const STREAM_SNAPSHOT_TAG = "gvfx-stream";
 
 /** Paths inside a stream snapshot. */
 export const STREAM_SNAPSHOT_PATHS = {
-  /** `identity`, `mark`, `wal` and `objects` of STREAM_FILES. */
+  /** Folder with the `identity`, `mark`, `wal` and `objects` entries of STREAM_FILES. */
   stream: `${BACKUP_MOUNT}/staged`,
-  /** The cluster snapshots of that run, as in a base backup. */
+  /** Folder with the Nomad, Consul and Vault snapshots of the backup run, laid out as in a base backup. */
   cluster: `${RUN_FOLDER}/cluster`,
 } as const;
 
 /**
- * Prefixes of the restic tags that link snapshots. Snapshot ids cannot, because a copy in S3 has another id.
- * A base backup without `stream:` restores one moment only.
+ * Prefixes of the restic tags that link base backups to stream snapshots. Snapshot ids cannot link them, because a copy
+ * in S3 gets a new id. A base backup without a `stream:` tag restores only a single point in time.
  */
 export const TAG_PREFIXES = {
   /** On a base backup: its run id. */
   run: "run:",
-  /** On both: the stream's id. */
+  /** On base backups and stream snapshots: the stream's id. */
   stream: "stream:",
-  /** On a base backup: the earliest time that it restores with its stream. */
+  /** On a base backup: the earliest time that can be restored from it and its stream. */
   from: "from:",
   /** On a stream snapshot: the run id of its base backup. */
   base: "base:",
-  /** On a stream snapshot: the time of its mark. */
+  /** On a stream snapshot: its newest recovery point. */
   until: "until:",
 } as const;
 
@@ -95,18 +111,18 @@ export const TAG_PREFIXES = {
 export const STREAM_STATUS_VARIABLE = "gvfx/backup/stream";
 export const STREAM_REPORT_SECONDS = 10;
 
-/** Items of that variable. Times are ISO 8601. */
+/** Items of the Nomad variable STREAM_STATUS_VARIABLE. Times are ISO 8601. */
 export interface StreamStatus {
   readonly reportedAt?: string;
   /** Id of the current stream. */
   readonly stream?: string;
-  /** Time of its mark. */
+  /** Newest recovery point of the current stream. */
   readonly until?: string;
-  /** Run id of its base backup. Without one, nothing of the stream can be restored yet. */
+  /** Run id of the stream's base backup. Until one exists, the stream cannot be restored. */
   readonly base?: string;
-  /** Why the mark does not advance. */
+  /** Reason why the recovery point is not advancing. */
   readonly problem?: string;
-  /** When and why the newest broken WAL chain was detected. */
+  /** Time at which the latest break in the WAL chain was detected. `broken` holds its cause. */
   readonly brokenAt?: string;
   readonly broken?: string;
 }

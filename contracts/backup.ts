@@ -1,19 +1,24 @@
 /**
- * What a backup is: where the repository lies, what a run puts into it, and where
- * the newest run's outcome is written. The job writes it (constructs/jobs/backup.ts,
- * runtime/backup), the restore and the guardian read it.
+ * The backup format: the location of the restic repository, the contents of a snapshot, and the status of the latest
+ * run. The backup job writes them (constructs/jobs/backup.ts, runtime/backup); the restore and the guardian read them.
  */
 import * as z from "zod";
 
-/** Folder of the restic repository on the volume gvfx-backup, and where the job mounts that volume. On the node it is `<volumesRoot>/gvfx-backup/restic`. */
+/**
+ * Path at which the backup job mounts the gvfx-backup volume. On the node, the restic repository in that volume is at
+ * `<volumesRoot>/gvfx-backup/restic`.
+ */
 export const BACKUP_MOUNT = "/backups";
 export const REPOSITORY_FOLDER = "restic";
 export const LOCAL_REPOSITORY = `${BACKUP_MOUNT}/${REPOSITORY_FOLDER}`;
 
-/** Every base backup carries this tag; its restic host is the Nomad namespace. */
+/** restic tag of every base backup. The snapshot's restic host name is the Nomad namespace. */
 export const SNAPSHOT_TAG = "gvfx";
 
-/** Prefixes of more tags on a base backup, beside those of backup-stream.ts. Backups of earlier releases have none. */
+/**
+ * Prefixes of a base backup's restic tags, in addition to those in backup-stream.ts. Backups made by earlier releases
+ * lack these tags.
+ */
 export const BASE_TAG_PREFIXES = {
   /** The manifest's `startedAt`. */
   started: "started:",
@@ -21,35 +26,35 @@ export const BASE_TAG_PREFIXES = {
   system: "system:",
 } as const;
 
-/** Folder that the tasks of a run share, and the root of all paths inside a snapshot. */
+/** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
 export const RUN_FOLDER = "/alloc/data";
 
-/** Folder in which the tasks of a run tell each other what they did; no part of a snapshot. */
+/** Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots. */
 export const STEPS_FOLDER = `${RUN_FOLDER}/steps`;
 
-/** Paths inside a snapshot. */
+/** Paths inside a base backup's restic snapshot. */
 export const BACKUP_PATHS = {
   /** Physical base backup in plain format, with its WAL and backup_manifest; verified by pg_verifybackup before it was stored. */
   postgres: `${RUN_FOLDER}/postgres`,
-  /** One folder a bucket; below it each object at its key. */
+  /** MinIO objects: one folder per bucket, with each object stored under its key. */
   objects: `${RUN_FOLDER}/objects`,
-  /** One line of JSON an object: InventoryLine. */
+  /** Inventory of the objects: one JSON line (InventoryLine) per object. */
   inventory: `${RUN_FOLDER}/objects.jsonl`,
-  /** `nomad.snap`, `consul.snap`, `vault.snap`, where the environment permits them. */
+  /** Folder with `nomad.snap`, `consul.snap` and `vault.snap`, as far as the environment permits these snapshots. */
   cluster: `${RUN_FOLDER}/cluster`,
-  /** BackupManifest. */
+  /** File with the BackupManifest. */
   manifest: `${RUN_FOLDER}/manifest.json`,
 } as const;
 
 export const CLUSTER_SNAPSHOTS = ["nomad", "consul", "vault"] as const;
 export type ClusterSnapshot = (typeof CLUSTER_SNAPSHOTS)[number];
 
-/** Path of an object inside a snapshot. */
+/** Returns the path of a MinIO object inside a restic snapshot. */
 export function objectPath(bucket: string, key: string): string {
   return `${BACKUP_PATHS.objects}/${bucket}/${key}`;
 }
 
-/** Path of a cluster's snapshot inside a restic snapshot. */
+/** Returns the path of the Nomad, Consul or Vault snapshot inside a restic snapshot. */
 export function clusterSnapshotPath(of: ClusterSnapshot): string {
   return `${BACKUP_PATHS.cluster}/${of}.snap`;
 }
@@ -64,15 +69,18 @@ const lsn = z.string().regex(/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/);
 const bucketSchema = z.object({
   objects: amount,
   bytes: amount,
-  /** Of them, how many had been deleted since the dump began: a restored row may still name them. */
+  /**
+   * Number of included objects that were deleted after the Postgres backup began. Restored rows may still refer to
+   * them.
+   */
   deletedSinceStart: amount,
-  /** SHA-256 over the bucket's lines of the inventory, in the order of their keys' bytes. */
+  /** SHA-256 of the bucket's inventory lines, sorted bytewise by object key. */
   digest: sha256,
 });
 
 const clusterSnapshotSchema = z.discriminatedUnion("taken", [
   z.object({ taken: z.literal(true), bytes: amount, sha256 }),
-  /** `reason` for people: what does not permit it, and where that is changed. */
+  /** `reason` tells the operator what prevented the snapshot and where to enable it. */
   z.object({ taken: z.literal(false), reason: z.string().min(1) }),
 ]);
 
@@ -80,29 +88,29 @@ export const backupManifestSchema = z.object({
   version: z.literal(MANIFEST_VERSION),
   environment: z.string().min(1),
   namespace: z.string().min(1),
-  /** Nomad allocation of the run. */
+  /** Id of the Nomad allocation that made the backup. */
   run: z.string().min(1),
   startedAt: time,
   finishedAt: time,
   postgres: z.object({
-    /** As the server gives it: "17.6". */
+    /** Version reported by the Postgres server, for example "17.6". */
     version: z.string().min(1),
-    /** Of the cluster (pg_control): a restored one has the same. */
+    /** System identifier of the Postgres cluster (pg_control). A restore preserves it. */
     systemIdentifier: z.string().regex(/^\d+$/),
     timeline: z.number().int().positive(),
     /** Checkpoint that the backup starts from. */
     checkpointLsn: lsn,
-    /** Recovery ends here: the state that is restored is the one of this moment. */
+    /** WAL position at which recovery of the base backup ends. The restored data is consistent as of this position. */
     endLsn: lsn,
-    /** What was committed before startedAt is in the backup, what was committed after finishedAt is not. */
+    /** The backup contains every transaction committed before `startedAt`, and none committed after `finishedAt`. */
     startedAt: time,
     finishedAt: time,
     files: amount,
     bytes: amount,
-    /** Of backup_manifest, which holds the checksum of every file. */
+    /** SHA-256 of Postgres's backup_manifest, which holds the checksum of every file. */
     manifestSha256: sha256,
   }),
-  /** By bucket. */
+  /** Summary of the backed-up objects, keyed by bucket name. */
   objects: z.record(z.string(), bucketSchema),
   cluster: z.object({ nomad: clusterSnapshotSchema, consul: clusterSnapshotSchema, vault: clusterSnapshotSchema }),
 });
@@ -114,54 +122,69 @@ export const inventoryLineSchema = z.object({
   size: amount,
   sha256,
   contentType: z.string().optional(),
-  /** It was deleted after the dump began. */
+  /** Set if the object was deleted after the Postgres backup began. */
   deleted: z.literal(true).optional(),
 });
 export type InventoryLine = z.infer<typeof inventoryLineSchema>;
 
-/** Nomad variable with the outcome of the newest runs. */
+/** Path of the Nomad variable that holds the results of the latest backup runs. */
 export const BACKUP_STATUS_VARIABLE = "gvfx/backup/status";
 
-/** Items of that variable; Nomad keeps text only. Times are ISO 8601, and absent where nothing has happened yet. */
+/**
+ * Items of the Nomad variable BACKUP_STATUS_VARIABLE. Nomad stores only strings. Times are ISO 8601, and are absent
+ * until the event first occurs.
+ */
 export interface BackupStatus {
-  /** Newest time that the repository restores: the mark of a stream snapshot, or the start of a base backup. */
+  /**
+   * Latest time that the repository can restore: the recovery point of a stream snapshot, or the start of a base
+   * backup.
+   */
   readonly recoveryPoint?: string;
-  /** End of the newest run that succeeded. */
+  /** End time of the latest successful run. */
   readonly lastSuccess?: string;
-  /** restic snapshot of that run, a base backup or a stream snapshot: its id, or the first eight digits of it. */
+  /**
+   * Id of the restic snapshot (base backup or stream snapshot) of the latest successful run, possibly shortened to
+   * eight digits.
+   */
   readonly snapshot?: string;
-  /** Bytes that the newest base backup holds. */
+  /** Size of the newest base backup, in bytes. */
   readonly bytes?: string;
-  /** How long that run took, in seconds. */
+  /** Duration of the latest successful run, in seconds. */
   readonly seconds?: string;
-  /** What the newest run that succeeded lacks, in one line: a snapshot of a cluster, its copy in S3, a sound check. */
+  /**
+   * One-line description of the parts missing from the latest successful run: a cluster snapshot, the S3 copy, or a
+   * passed integrity check.
+   */
   readonly warning?: string;
   readonly lastFailure?: string;
-  /** What failed then, in one line. */
+  /** One-line cause of the failure at `lastFailure`. */
   readonly failure?: string;
-  /** Recovery point of the newest copy in S3; absent where the environment names no S3. */
+  /** Recovery point of the newest copy in S3. Absent if the environment configures no S3 copy. */
   readonly copied?: string;
-  /** Id of the restic repository that the newest run which succeeded stored into. */
+  /** Id of the restic repository that the latest successful run wrote to. */
   readonly repository?: string;
-  /** Node that held the data then. Where the environment names another one, the backups are on another volume, too. */
+  /**
+   * The data node at the time of the latest successful run. If the environment now names another data node, backups use
+   * another volume too.
+   */
   readonly dataNode?: string;
-  /** Node whose volume holds that repository. It is `dataNode` while only one app node is left. */
+  /** Node whose volume holds `repository`. Equals `dataNode` while only one app node is left. */
   readonly node?: string;
   /** The repository that each node is expected to have: `NODE=ID`, separated by spaces. */
   readonly repositories?: string;
   /** Time of the newest base backup. */
   readonly base?: string;
-  /** Start of the newest unbroken range of recovery points; absent without a stream. */
+  /** Start of the newest unbroken range of recovery points. Absent without a stream. */
   readonly recoverableFrom?: string;
-  /** Id of the stream that continues this range. */
+  /** Id of the stream that extends the range starting at `recoverableFrom`. */
   readonly stream?: string;
-  /** When the repository was last checked without a finding. */
+  /** Time of the last repository integrity check that passed. */
   readonly checked?: string;
 }
 
 /**
- * Reads a manifest.
- * @throws Error that names every field which is not as it should be
+ * Parses and validates a backup's manifest.json.
+ * @throws Error that lists every invalid field
  */
 export function parseBackupManifest(text: string): BackupManifest {
   let value: unknown;

@@ -1,7 +1,10 @@
-/** What the app's programs for Binance fix. */
+/** Constants dictated by the app's Binance ingestion programs. */
 
-/** Kinds of data that a backfill fetches, in the order by which scripts/binance-full-backfill.ts numbers them (NOMAD_ALLOC_INDEX). */
+/**
+ * Kinds of Binance data to backfill, in the order in which the app's scripts/binance-full-backfill.ts indexes them by
+ * NOMAD_ALLOC_INDEX.
+ */
 export const BINANCE_BACKFILLS = ["candles", "agg-trades", "funding-rates", "special-klines", "sentiment"] as const;
 
-/** Connections to Postgres of each of its processes, as in the app's own deployment. */
+/** Postgres connection pool size of each Binance process, as in the app's own deployment. */
 export const BINANCE_POOL = 2;

@@ -1,8 +1,11 @@
-/** What the app takes of its numbers and patterns beyond their kind (its backend/src/config/env.ts); with any other it does not start. */
+/**
+ * Ranges and patterns that the app enforces on its environment variables (backend/src/config/env.ts in the app). The
+ * app does not start if a value violates them.
+ */
 
 const keys = (text: string): readonly string[] => text.trim().split(/\s+/);
 
-/** At least 1, or more than 0 where it may be a fraction. */
+/** Variables whose value must be greater than 0. */
 const POSITIVE = keys(`
   TRADINGVIEW_BROWSER_TIMEOUT_MS TRADINGVIEW_HTTP_TIMEOUT_MS TRADINGVIEW_SYNC_INTERVAL_MIN SYNC_CONCURRENCY
   TELEGRAM_API_ID TELEGRAM_SYNC_LIMIT TELEGRAM_INGEST_INTERVAL_MIN NEWS_SYNC_LIMIT PORT BINGX_RECV_WINDOW
@@ -30,6 +33,7 @@ const NOT_NEGATIVE = keys(`
   RL_FEATURE_MAX_MISSING_CRITICAL ACCOUNT_RISK_MIN_LIQUIDATION_BUFFER_BPS
 `);
 
+/** Variables whose value is a ratio from 0 to 1. */
 const SHARES = keys(`
   DRIFT_CONFIDENCE_BASELINE DRIFT_CONFIDENCE_DELTA RL_ONLINE_LEARNING_MIN_WIN_RATE RL_ONLINE_LEARNING_MAX_DRAWDOWN
   RL_ONLINE_LEARNING_CANARY_MAX_DRAWDOWN RL_PPO_FEEDBACK_HARD_RATIO

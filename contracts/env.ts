@@ -1,7 +1,6 @@
 /**
- * The app's environment contract, typed. `validateEnv` is the gate that a job's
- * environment passes at synth: the app validates every key in every process when
- * it starts, so a wrong value would otherwise be found by a crash loop.
+ * The typed contract of the app's environment variables. `validateEnv` checks each job's variables at synth. Every
+ * process of the app validates all keys at startup, so an invalid value would otherwise cause a crash loop.
  */
 import { ENV_CATALOG } from "./env-catalog";
 import { ENV_RANGES } from "./env-ranges";
@@ -10,29 +9,29 @@ import type { AppService } from "./services";
 export type EnvKind = "string" | "url" | "int" | "number" | "boolean" | "csv" | "enum";
 type Row = (typeof ENV_CATALOG)[number];
 
-/** Every key of the contract. */
+/** Name of an environment variable in the app's contract. */
 export type EnvKey = Row["key"];
 
 export interface EnvEntry {
   readonly key: string;
   readonly kind: EnvKind;
   readonly services: readonly AppService[];
-  /** The app refuses to start without it. */
+  /** Whether the app refuses to start without the variable. */
   readonly required: boolean;
-  /** What the app uses when the key is absent; null when it has no default. */
+  /** Value that the app uses when the variable is unset, or null if there is no default. */
   readonly default: string | null;
-  /** Rendered from the secret store only. */
+  /** Whether the value must come from the secret store. */
   readonly secret: boolean;
 }
 
 export const ENV_CONTRACT: readonly EnvEntry[] = ENV_CATALOG;
 
-/** Values that an `enum` key takes (backend/src/config/env.ts of the app). */
+/** Allowed values of each `enum` variable (backend/src/config/env.ts in the app). */
 const ENUM_VALUES: Readonly<Record<string, readonly string[]>> = {
   RL_ONLINE_LEARNING_ROLLOUT_MODE: ["shadow", "canary", "full"],
 };
 
-/** Where the value of a key comes from. */
+/** Source of an environment variable's value. */
 export type EnvSource =
   /** Literal text in the job specification; never for a secret. */
   | { readonly from: "value"; readonly value: string }
@@ -44,9 +43,9 @@ export type EnvSource =
 export type EnvSpec = Readonly<Record<string, EnvSource>>;
 
 /**
- * Keys that only the worker may be given, since they start something in it: a scheduler,
- * a market data socket, polling or a backfill. In two processes it runs twice. The
- * worker's other keys (addresses, sizes) start nothing; the contract keeps them apart.
+ * Variables that only the worker may receive, because they start a scheduler, a market data socket, polling or a
+ * backfill, which would run twice if two processes had them. The worker's other variables (addresses, sizes) start
+ * nothing, and are restricted only by the contract's `services`.
  */
 export const WORKER_ONLY_KEYS: ReadonlySet<string> = new Set([
   "BINGX_WS_ENABLED",
@@ -55,7 +54,7 @@ export const WORKER_ONLY_KEYS: ReadonlySet<string> = new Set([
   ).map((e) => e.key),
 ]);
 
-/** Keys that no job may be given, and why. */
+/** Variables that no job may receive, each with the reason. */
 export const FORBIDDEN_KEYS: Readonly<Record<string, string>> = {
   NEXT_PUBLIC_API_TOKEN: "Next.js inlines it into what browsers download; the frontend's server adds API_TOKEN itself",
 };
@@ -70,6 +69,7 @@ export const REFUSED_IN_PRODUCTION: readonly string[] = [
 ];
 const OFF = new Set(["", "0", "false", "no", "off"]);
 
+/** Returns the contract entries of the environment variables that a service reads. */
 export function entriesFor(service: AppService): EnvEntry[] {
   return ENV_CONTRACT.filter((e) => e.services.includes(service));
 }
@@ -98,7 +98,7 @@ function isUrl(value: string): boolean {
   }
 }
 
-/** What is wrong with the text of one key, or undefined. */
+/** Returns an error message if `value` is invalid for the variable, or undefined if it is valid. */
 export function valueError(entry: EnvEntry, value: string): string | undefined {
   const allowed = entry.kind === "enum" ? ENUM_VALUES[entry.key] : undefined;
   if (allowed) return allowed.includes(value) ? undefined : `is "${value}"; use one of ${allowed.join(", ")}`;
@@ -110,7 +110,7 @@ export function valueError(entry: EnvEntry, value: string): string | undefined {
     : `is "${value}", with which the app does not start; use ${range.expected}`;
 }
 
-/** Everything that is wrong with the environment of a service; empty when it honours the contract. */
+/** Returns all violations of the contract in a service's environment variables, or an empty list. */
 export function validateEnv(service: AppService, env: EnvSpec): string[] {
   const entries = new Map(entriesFor(service).map((e) => [e.key, e]));
   const errors: string[] = [];

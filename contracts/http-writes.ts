@@ -1,18 +1,22 @@
-/** Every call of the app that changes something, each decided by what its handler waits for before it answers. */
+/** The app's HTTP routes that change state, classified by how long their handlers can take to respond. */
 
+/** An HTTP route of the app that changes state. */
 export interface Write {
   readonly method: "POST" | "PUT" | "PATCH" | "DELETE";
-  /** As the app's router writes it: `:name` is one segment. */
+  /** Path in the syntax of the app's router: `:name` matches one segment. */
   readonly path: string;
-  /** What it waits for, when that can outlast an ordinary call. Left out: a few reads and writes of the store. */
+  /**
+   * The slow operation that the handler waits for, if it can exceed the ordinary timeout. Omitted if the handler makes
+   * only a few database reads and writes.
+   */
   readonly long?: string;
-  /** Its handler can send an order without `reduceOnly`, so a trading halt blocks it. */
+  /** Set if the handler can send an order without `reduceOnly`. A trading halt blocks such routes. */
   readonly opensPosition?: true;
 }
 
 const ingest = "ingestion";
 const learning = "training or evaluation";
-// An answer that the gateway cuts off invites the caller to send the order again.
+// Order routes get the long timeout, because a gateway timeout would prompt the caller to send the order again.
 const orders = "the exchange";
 
 export const API_WRITES: readonly Write[] = [
@@ -32,7 +36,8 @@ export const API_WRITES: readonly Write[] = [
     long: `features, inference and ${orders}`,
     opensPosition: true,
   },
-  // It records metrics that the caller brings, and promotes or rolls back: no learning happens in it.
+  // Not a long call: this route only records the caller's metrics, and promotes or rolls back a version. It does no
+  // training.
   { method: "POST", path: "/agents/:agentId/learning-updates" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/promote" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/rollback" },
@@ -83,7 +88,7 @@ export const API_WRITES: readonly Write[] = [
 ];
 
 export const RL_SERVICE_WRITES: readonly Write[] = [
-  // The app asks with a limit of 15 s (RL_SERVICE_TIMEOUT_MS).
+  // Not a long call: the app requests inference with a 15 s timeout (RL_SERVICE_TIMEOUT_MS).
   { method: "POST", path: "/inference" },
   { method: "POST", path: "/evaluations", long: learning },
   { method: "POST", path: "/datasets/preview", long: "a full dataset build" },

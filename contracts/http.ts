@@ -1,27 +1,35 @@
 /**
- * What the gateway must know of the app's HTTP contract: which calls take long.
- * Everything else answers within the ordinary timeout.
+ * The parts of the app's HTTP contract that the gateway needs: which routes are slow. All other routes respond within
+ * the ordinary timeout.
  */
 import { API_WRITES, RL_SERVICE_WRITES, type Write } from "./http-writes";
 import { Duration } from "./units";
 import type { GatewayService } from "./services";
 
-/** Ordinary calls: the frontend's own proxy gives up after 45 s (BACKEND_PROXY_TIMEOUT_MS), so the gateway waits a little longer. */
+/**
+ * Gateway timeout for ordinary calls. Slightly longer than the 45 s timeout of the frontend's proxy
+ * (BACKEND_PROXY_TIMEOUT_MS).
+ */
 export const ORDINARY_TIMEOUT = Duration.seconds(50);
 
-/** The longest call of the contract: a training run. Draining lasts as long. */
+/** Duration of the app's longest HTTP call, a training run. Connection draining lasts equally long. */
 export const LONGEST_CALL = Duration.minutes(20);
 
-/** Methods that change nothing, so repeating a request is safe (RFC 9110, 9.2.1). Everything else is sent once: a replayed order trades twice. */
+/**
+ * HTTP methods that change nothing, and are therefore safe to retry (RFC 9110, 9.2.1). Other requests are sent only
+ * once, because a replayed order would trade twice.
+ */
 export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
 
-/** The one write whose caller may choose the side: it loads market data, and touches no order. */
+/**
+ * Path of the backfill route, the only write whose caller may choose between legacy and Nomad. It loads market data and
+ * affects no orders.
+ */
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 
 /**
- * A decision for every call of the app that changes something: `long` says what it
- * waits for, none is an ordinary call. The frontend has none of its own: its proxy
- * (/api/backend/) ends every call after 45 s, and its other routes read.
+ * The state-changing routes of each service. Routes with `long` get the long timeout. The frontend has none: its proxy
+ * (/api/backend/) ends every call after 45 s, and its other routes only read.
  */
 export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
   frontend: [],
@@ -31,7 +39,7 @@ export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
 
 export interface LongRoute {
   readonly service: GatewayService;
-  /** Reading the same path is an ordinary call. */
+  /** The long timeout applies only to this method. Reading the same path is an ordinary call. */
   readonly method: Write["method"];
   /** Anchored regular expression on the path. */
   readonly path: string;
@@ -39,7 +47,7 @@ export interface LongRoute {
   readonly why: string;
 }
 
-/** The calls that the gateway waits for longer. */
+/** Routes for which the gateway uses a longer timeout. */
 export const LONG_ROUTES: readonly LongRoute[] = (Object.keys(WRITES) as GatewayService[]).flatMap((service) =>
   WRITES[service].flatMap(({ method, path, long }) =>
     long

@@ -1,7 +1,7 @@
-/** Images by role, and the digests that images.lock.json pins them to. */
+/** The platform's container images by role, and the digests that images.lock.json pins them to. */
 import { CONTAINER_KEYS } from "./services";
 
-/** Official images of the job gvfx-metrics, which an environment may leave out. */
+/** Official images of the optional gvfx-metrics job. */
 export const METRICS_IMAGES = {
   prometheus: { image: "prom/prometheus", tag: "v3.14.0" },
   postgresExporter: { image: "prometheuscommunity/postgres-exporter", tag: "v0.20.1" },
@@ -24,34 +24,40 @@ export const IMAGE_ROLES = [
 export type ImageRole = (typeof IMAGE_ROLES)[number];
 
 export interface LockedImage {
-  /** `sha256:` and 64 hex digits, as the registry names the manifest. Null: not resolved yet. */
+  /** The manifest's digest in the registry: `sha256:` and 64 hex digits. Null until it is resolved. */
   readonly digest: string | null;
-  /** What the digest was resolved from: a git revision or an upstream version. */
+  /** The git revision or upstream version from which the digest was resolved. */
   readonly source: string | null;
 }
 export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
 
-/** A digest that no image has: a job that names it cannot start anything, and says which image is meant. */
+/**
+ * Placeholder digest for an unpinned image. It matches no image, so a job that uses it cannot start, but still shows
+ * the intended repository.
+ */
 export const UNPINNED_DIGEST = `sha256:${"0".repeat(64)}`;
 
-/** A lock that pins nothing. */
+/** An image lock in which no image is pinned. */
 export const UNPINNED_IMAGES = Object.fromEntries(
   IMAGE_ROLES.map((role) => [role, { digest: null, source: null }]),
 ) as unknown as ImageLock;
 
-/** Roles that an environment has a use for. */
+/** Returns the image roles that an environment uses. */
 export function imageRolesOf(environment: { readonly metrics?: object }): readonly ImageRole[] {
   return environment.metrics ? IMAGE_ROLES : IMAGE_ROLES.filter((role) => !Object.hasOwn(METRICS_IMAGES, role));
 }
 
-/** What the file need not name yet: a service is a record before its image is pinned. */
+/**
+ * Default entries for the roles that the lock file may omit, so that a service can be declared before its image is
+ * pinned.
+ */
 const UNPINNED = Object.fromEntries(
   [...METRICS_ROLES, ...CONTAINER_KEYS].map((role) => [role, { digest: null, source: null }]),
 );
 
 /**
- * Reads images.lock.json.
- * @throws Error that lists every wrong entry
+ * Validates the parsed content of images.lock.json.
+ * @throws Error that lists every invalid entry
  */
 export function parseImageLock(input: unknown): ImageLock {
   const given = typeof input === "object" && input !== null ? (input as Record<string, unknown>) : {};
@@ -84,29 +90,38 @@ function entryErrors(role: string, value: unknown): string[] {
   return errors;
 }
 
-/** The maintained fork of MinIO. One image has the server and `mc`. */
+/** The maintained fork of MinIO. Its image contains both the server and the `mc` client. */
 export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-10-26T00-00-00Z" } as const;
 
-/** Shell word for the object store's server, in Silo's image or in a mirrored MinIO image. */
+/**
+ * Shell expression that expands to the object store's server executable, in either a Silo image or a mirrored MinIO
+ * image.
+ */
 export const OBJECT_SERVER = '"$(command -v silo || echo minio)"';
 
-/** Repositories of the MinIO tags that lock files of earlier releases name. */
+/** Maps the MinIO tags in lock files of earlier releases to their repositories. */
 const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
   ["RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
   ["RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
 ]);
 
-/** The repository that a pinned digest belongs to. A MinIO digest stays MinIO's until Silo is resolved: the nodes still have that image. */
+/**
+ * Returns the repository that a pinned digest belongs to. A MinIO digest keeps MinIO's repository until Silo is pinned,
+ * because the nodes still have that image.
+ */
 export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {
   return repository === SILO.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;
 }
 
-/** `repository@digest`; without a digest, the one that no image has. */
+/** Returns the image reference `repository@digest`, with UNPINNED_DIGEST if the image is not pinned. */
 export function imageReference(repository: string, image: LockedImage): string {
   return `${pinnedRepository(repository, image)}@${image.digest ?? UNPINNED_DIGEST}`;
 }
 
-/** The platform that images must have: that of the nodes' Nomad archive, which doctor compares with each node. */
+/**
+ * Returns the OS and architecture that images must be built for. It is derived from the URL of the Nomad archive, which
+ * `gvfx doctor` compares with each node.
+ */
 export function nodePlatform({
   versions,
 }: {

@@ -1,4 +1,7 @@
-/** Keys in Consul KV that decide who runs the worker, where users land and whether trading is halted. One folder per namespace. */
+/**
+ * Keys in Consul KV that control who runs the worker, where traffic is routed and whether trading is halted. Each
+ * namespace has its own folder.
+ */
 import { CUTOVER_KEYS } from "./services";
 
 export interface KvPaths {
@@ -6,13 +9,17 @@ export interface KvPaths {
   readonly workerLease: string;
   readonly traffic: string;
   readonly sections: string;
-  /** The last trading halt (runtime/guardian/halt-record.mjs). Terraform does not manage it, so no deploy changes it. */
+  /**
+   * Key of the latest trading halt (runtime/guardian/halt-record.ts). Terraform does not manage it, so deploys never
+   * change it.
+   */
   readonly tradingHalt: string;
-  /** Folder of the cutover's evidence, one key a gate. */
+  /** Folder of the cutover's evidence, with one key per gate. */
   readonly evidence: string;
   /**
-   * Who changes who writes, at the moment (docs/decisions/0016-claims.md). The name is that of the release, whose data move
-   * alone had a claim: its commands are refused by it still.
+   * Key of the claims, which keep conflicting procedures from running at once (docs/decisions/0016-claims.md). It keeps
+   * its name from an earlier release, in which only a data move took a claim, so that current claims also block that
+   * release's commands.
    */
   readonly claims: string;
 }

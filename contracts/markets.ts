@@ -3,7 +3,7 @@
 export const SECTIONS = ["gold", "crypto"] as const;
 export type Section = (typeof SECTIONS)[number];
 
-/** Pairs in the order in which they are shown and ingested. */
+/** Trading pairs of each section, in display and ingestion order. */
 export interface MarketCatalog {
   readonly gold: readonly string[];
   readonly crypto: readonly string[];
@@ -14,17 +14,23 @@ export const DEFAULT_CATALOG: MarketCatalog = {
   crypto: ["ALGO-USDT", "BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT"],
 };
 
-/** A feed of market data; a record here is all that the platform knows of it. */
+/** The platform's complete definition of a market data feed. */
 export interface FeedRecord {
-  /** Convex table that it is written to. */
+  /** Convex table that stores the feed. */
   readonly table: string;
-  /** Field that tells when a row is of. */
+  /** Field that holds a row's timestamp. */
   readonly time: string;
-  /** The app lists its rows by pair and time. Of the others it lists none. */
+  /** Whether the app has a query that lists the feed's rows by pair and time. If false, it cannot list them at all. */
   readonly listed: boolean;
-  /** The exchange keeps its past, which a backfill brings; of the others it has the present alone. */
+  /**
+   * Whether the exchange serves the feed's history, so that it can be backfilled. If false, only live data is
+   * available.
+   */
   readonly past: boolean;
-  /** Longest time without a row, where an environment says nothing else. Of the present alone: shorter than any environment's `coverage.live`. */
+  /**
+   * Default for the longest allowed gap between rows. For a live-only feed, it must be shorter than every environment's
+   * `coverage.live`.
+   */
   readonly silence: string;
 }
 
@@ -42,48 +48,49 @@ export const FEED_RECORDS = {
 export type Feed = keyof typeof FEED_RECORDS;
 export const FEED_NAMES = Object.keys(FEED_RECORDS) as readonly Feed[];
 
-/** Table of each feed. */
+/** Maps each feed to its Convex table. */
 export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_RECORDS[feed].table])) as {
   readonly [Name in Feed]: (typeof FEED_RECORDS)[Name]["table"];
 };
 
 /**
- * The exchange's stream has no such name, as the app's own worker finds: of these pairs there may be nothing, and that is no
- * silence.
+ * Pairs that the exchange's stream does not recognize, as the app's own worker also finds. They may have no data at
+ * all, which does not count as a gap.
  */
 const NOT_STREAMED = ["Gold-USDT"];
+/** Returns whether a pair is allowed to have no market data, because the exchange does not stream it. */
 export const mayBeEmpty = (pair: string): boolean => NOT_STREAMED.some((name) => canonical(name) === canonical(pair));
 
-/** A pair as the exchange compares them: case and dashes do not make another market. */
+/** Normalizes a pair for comparison. The exchange ignores case and dashes. */
 function canonical(pair: string): string {
   return pair.replace(/-/g, "").toUpperCase();
 }
 
-/** The app's own names for gold (its backend/src/config/market_catalog.ts). */
+/** The app's aliases for gold (backend/src/config/market_catalog.ts in the app). */
 const GOLD = ["GOLD", "GOLDUSDT"];
 
-/** A pair as the exchange spells it: the app writes its rows under this very name. */
+/** Returns the exchange's spelling of a pair. The app stores its rows under exactly this name. */
 export function spelled(pair: string): string {
   return canonical(pair) === "GOLDUSDT" ? "Gold-USDT" : pair.toUpperCase();
 }
 
-/** The entry of `pairs` that the app's API uses for a requested pair: XAUTUSDT for Gold-USDT. */
+/** Returns the entry of `pairs` that the app's API uses for a requested pair, for example XAUTUSDT for Gold-USDT. */
 export function resolvePair(pairs: readonly string[], pair: string): string | undefined {
   const wanted = GOLD.includes(canonical(pair)) ? "XAUTUSDT" : canonical(pair);
   return pairs.find((one) => canonical(one) === wanted);
 }
 
-/** Whether the app finds a pair among others. */
+/** Returns whether the app would resolve `pair` to an entry of `pairs`. */
 export function hasPair(pairs: readonly string[], pair: string): boolean {
   return resolvePair(pairs, pair) !== undefined;
 }
 
-/** All pairs of the catalog, gold first. */
+/** Returns all pairs of the catalog, gold first. */
 export function allPairs(catalog: MarketCatalog): string[] {
   return [...catalog.gold, ...catalog.crypto];
 }
 
-/** What is wrong with a catalog: one sentence for each duplicate or overlap, none when it is sound. */
+/** Returns an error message for each pair that is listed twice, within one section or across both. */
 export function catalogErrors(catalog: MarketCatalog): string[] {
   const errors: string[] = [];
   const seen = new Map<string, { pair: string; section: Section }>();
@@ -102,7 +109,10 @@ export function catalogErrors(catalog: MarketCatalog): string[] {
   return errors;
 }
 
-/** The catalog as the app's environment keys. `override` replaces the union for BINGX_MARKET_DATA_PAIRS. */
+/**
+ * Returns the app's environment variables for a catalog. `override` replaces the full list of pairs in
+ * BINGX_MARKET_DATA_PAIRS.
+ */
 export function catalogEnv(catalog: MarketCatalog, override?: readonly string[]): Record<string, string> {
   return {
     MARKET_GOLD_PAIRS: catalog.gold.join(","),
@@ -111,7 +121,7 @@ export function catalogEnv(catalog: MarketCatalog, override?: readonly string[])
   };
 }
 
-/** The catalog as the keys that Next.js inlines when the frontend is built. */
+/** Returns the catalog as the build arguments that Next.js inlines into the frontend. */
 export function catalogBuildArguments(catalog: MarketCatalog): Record<string, string> {
   return {
     NEXT_PUBLIC_MARKET_GOLD_PAIRS: catalog.gold.join(","),

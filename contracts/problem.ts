@@ -1,4 +1,7 @@
-/** What went wrong: programs and tests know it by its id and data; people by its words, which may be bettered at any time. */
+/**
+ * An error with a stable id and structured data, which code and tests can rely on. Its message is for people and may be
+ * reworded at any time.
+ */
 export class ProblemError extends Error {
   constructor(
     readonly id: string,

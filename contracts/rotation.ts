@@ -1,34 +1,37 @@
 /**
- * Which generation of each key of the cluster is in use. A key that several machines share is replaced
- * in three deploys: the next generation is accepted beside the one that is used, then used, then alone.
+ * Tracks which generation of each cluster key is in use. A key that several machines share is rotated in three deploys:
+ * accept the next generation, start using it, then retire the previous one.
  */
 import * as z from "zod";
 import { ProblemError } from "./problem";
 
-/** Keys of foundation that every node has, and that are replaced while both generations are accepted. */
+/**
+ * Keys that foundation gives to every node: the CA and the gossip key. During their rotation, two generations are
+ * accepted.
+ */
 export const SHARED_KEYS = ["authority", "gossipKey"] as const;
 export type SharedKey = (typeof SHARED_KEYS)[number];
 
 export interface Generations {
-  /** One, or two while a rotation is under way: the second follows the first. */
+  /** Generations that the nodes accept: one, or two consecutive ones during a rotation. */
   readonly accepted: readonly number[];
   /** The generation that signs certificates, or encrypts gossip. */
   readonly used: number;
 }
 
 export type Rotation = Readonly<Record<SharedKey, Generations>> & {
-  /** Generation of the secret with which the ACLs were turned on. There is one at a time. */
+  /** Generation of the management token, the secret that bootstrapped the ACLs. Only one is valid at a time. */
   readonly managementToken: number;
 };
 
-/** A cluster in which nothing was ever rotated. */
+/** Rotation state of a cluster whose keys have never been rotated. */
 export const FIRST_GENERATIONS: Rotation = {
   authority: { accepted: [1], used: 1 },
   gossipKey: { accepted: [1], used: 1 },
   managementToken: 1,
 };
 
-/** What a deploy does: the next generation is accepted, it is used, the one before is no longer accepted. */
+/** The three deploys of a rotation: accept the next generation, use it, and stop accepting the previous one. */
 export const STEPS = ["accept", "use", "retire"] as const;
 export type Step = (typeof STEPS)[number];
 
@@ -58,9 +61,9 @@ const rotationSchema = z.strictObject({
 });
 
 /**
- * Reads a rotation file.
- * @param file its name, for the error
- * @throws Error that lists everything that is wrong with it
+ * Parses and validates a rotation file.
+ * @param file the file's name, for error messages
+ * @throws Error that lists every validation error
  */
 export function parseRotation(text: string, file: string): Rotation {
   const parsed = rotationSchema.safeParse(parsedJson(text));
@@ -73,15 +76,15 @@ export function parseRotation(text: string, file: string): Rotation {
 
 const CERTIFICATES = /^(-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+$/;
 
-/** The PEM text with plain line ends. */
+/** Normalizes PEM text to LF line endings, with a trailing newline and no surrounding whitespace. */
 export function pemOf(text: string): string {
   return `${text.replace(/\s*[\r\n]\s*/g, "\n").trim()}\n`;
 }
 
 /**
- * Reads an authority's file: certificates as PEM, and nothing else.
- * @param file its name, for the error
- * @throws Error when it holds something else, a private key above all
+ * Validates and normalizes the content of a CA file, which must contain only PEM certificates.
+ * @param file the file's name, for error messages
+ * @throws Error if it contains anything else, especially a private key
  */
 export function parseAuthority(saved: string, file: string): string {
   const text = pemOf(saved);
@@ -100,7 +103,7 @@ export function parseAuthority(saved: string, file: string): string {
   return text;
 }
 
-/** Undefined when the text is not JSON. */
+/** Parses JSON, and returns undefined if the text is invalid. */
 function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -109,12 +112,12 @@ function parsedJson(text: string): unknown {
   }
 }
 
-/** The step that is deployed; undefined between two rotations. */
+/** Returns the rotation step that is currently deployed, or undefined if no rotation is in progress. */
 export function stepOf({ accepted, used }: Generations): Step | undefined {
   return accepted.length === 1 ? undefined : used === accepted[0] ? "accept" : "use";
 }
 
-/** The next step, and the generations that it deploys. After "retire" the rotation is done. */
+/** Returns the next rotation step and the generations that it deploys. "retire" completes the rotation. */
 export function nextOf({ accepted, used }: Generations): { readonly step: Step; readonly generations: Generations } {
   const [first, second = first + 1] = accepted;
   if (accepted.length === 1) return { step: "accept", generations: { accepted: [first, second], used } };
@@ -122,7 +125,10 @@ export function nextOf({ accepted, used }: Generations): { readonly step: Step; 
   return { step: "retire", generations: { accepted: [second], used } };
 }
 
-/** Name of a construct of a generation. The first has no suffix, so a cluster that was never rotated keeps its names. */
+/**
+ * Returns a construct id with the generation as a suffix. Generation 1 has no suffix, so a cluster that was never
+ * rotated keeps its ids.
+ */
 export function ofGeneration(name: string, generationNumber: number): string {
   return generationNumber === 1 ? name : `${name}-${generationNumber}`;
 }

@@ -1,19 +1,24 @@
-/** restic's address of an S3 repository, read as restic reads it: the host comes first, and the bucket is always in the path. */
+/**
+ * The parts of a restic S3 repository address. As in restic, the host comes first, and the bucket is always in the
+ * path.
+ */
 
 export interface S3Repository {
   /** Scheme, host and port. */
   readonly endpoint: string;
   readonly bucket: string;
-  /** Without a leading or trailing slash; may be empty. */
+  /** Path inside the bucket, without a leading or trailing slash. May be empty. */
   readonly prefix: string;
 }
 
 const FORMAT = "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials";
-/** restic reads whatever begins with "s3:http" as a URL. */
+/** Matches a repository address. restic parses any address that begins with "s3:http" as a URL. */
 const ADDRESS = /^s3:(https?:\/\/|\/\/|(?!http))([^/\s@?#]+)((?:\/[\w.-]+)*)\/?$/;
-/** The rule of restic's S3 client. Backblaze allows capitals, and Google underscores. */
+/**
+ * Matches the bucket names that restic's S3 client accepts. Backblaze allows capitals, and Google allows underscores.
+ */
 const BUCKET = /^(?!.*(\.\.|\.-|-\.))(?!\d+(\.\d+){3}$)[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$/;
-/** Providers' endpoints. In a virtual-hosted address, the bucket precedes one. */
+/** Endpoint host names of known S3 providers, used to detect virtual-hosted addresses (`<bucket>.<endpoint>`). */
 const ENDPOINTS: readonly RegExp[] = [
   /s3([.-](?!.*vpce)[\w.-]+)?\.(amazonaws\.com(\.cn)?|backblazeb2\.com|wasabisys\.com|scw\.cloud|cloud\.ovh\.net)/,
   /storage\.googleapis\.com/,
@@ -21,7 +26,10 @@ const ENDPOINTS: readonly RegExp[] = [
   /[\w-]+\.(digitaloceanspaces|vultrobjects|linodeobjects|your-objectstorage)\.com/,
 ];
 
-/** @throws Error whose message continues the field's name */
+/**
+ * Parses a restic S3 repository address.
+ * @throws Error whose message is phrased to follow the field's name
+ */
 export function parseS3Repository(text: string): S3Repository {
   const [, scheme, host, path] = ADDRESS.exec(text) ?? [];
   const endpoint = `${scheme === "http://" ? "http" : "https"}://${host}`;

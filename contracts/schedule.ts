@@ -1,12 +1,13 @@
-/** When periodic jobs run. */
+/** Cron schedules for periodic jobs. */
 import { Duration } from "./units";
 
 const HOUR = Duration.hours(1);
 const DAY = Duration.hours(24);
 
 /**
- * Cron expression of a run every `interval`, counted from midnight.
- * @throws RangeError for an interval that divides neither an hour nor a day evenly: the last run of each would come too soon
+ * Returns a cron expression that fires every `interval`, counted from midnight.
+ * @throws RangeError if the interval divides neither an hour nor a day evenly, because the runs would be unevenly
+ * spaced
  */
 export function cronEvery(interval: Duration): string {
   if (interval.milliseconds > 0 && Number.isInteger(interval.minutes)) {

@@ -1,21 +1,23 @@
 /**
- * The secrets catalog: where each secret lives in the secret store, who may read it, and
- * where it comes from. One path has one set of readers, so a path is
- * what a policy grants.
+ * The secrets catalog: each secret's path in the secret store, its readers and its origin. Policies grant access by
+ * path, so all secrets at one path have the same readers.
  */
 import { ENV_CONTRACT } from "./env";
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS, type AppService, type JobName } from "./services";
 
 export interface Secret {
-  /** Field of the KV entry; for the app's secrets it is the environment key. */
+  /** Field name in the KV entry. For the app's secrets, this is the name of the environment variable. */
   readonly field: string;
   /** Path below Vault's KV v2 mount, or below `secrets/` in Nomad Variables, for example "app/trading". */
   readonly path: string;
-  /** Jobs whose policy grants the path. Empty: only an operator reads it. */
+  /** Jobs whose policy grants the path. If empty, only operators read the secret. */
   readonly readers: readonly JobName[];
-  /** A program makes it (`generated`), or makes it from other secrets (`derived`), or a person with an account elsewhere gets it (`operator`). */
+  /**
+   * Source of the value: `generated` by the platform, `derived` from other secrets, or obtained from an external
+   * account by the `operator`.
+   */
   readonly origin: "generated" | "operator" | "derived";
-  /** A job that reads it cannot start without it. */
+  /** Whether the jobs that read the secret cannot start without it. */
   readonly required: boolean;
   readonly purpose: string;
 }
@@ -25,10 +27,13 @@ const REQUIRED_HERE: ReadonlySet<string> = new Set(["API_TOKEN", "TIMESCALE_URL"
 
 /** Jobs that call the API's authenticated routes without being a service of the app. */
 const API_CALLERS: readonly JobName[] = [JOBS.guardian];
-/** Where API_TOKEN lives; callers of the API read it too. */
+/** Path of API_TOKEN, which both the API and its callers read. */
 const API_TOKEN_PATH = "app/api-token";
 
-/** Each set of readers has its own path, so that a policy grants no secret to a service that does not read it. */
+/**
+ * Returns the path of an app secret. Each set of readers has its own path, so that no policy grants a secret to a
+ * service that does not need it.
+ */
 function appSecretPath(key: string, sortedReaders: readonly AppService[]): string {
   if (key === "API_TOKEN") return API_TOKEN_PATH;
   const name = sortedReaders.join("-");
@@ -59,12 +64,15 @@ function appSecrets(): Secret[] {
   });
 }
 
-/** Field beside BACKUP_KEY with the earlier keys, one a line, the newest first. They open a repository whose key no run has changed yet. */
+/**
+ * Field next to BACKUP_KEY that holds the previous backup keys, one per line, newest first. They open a repository that
+ * no backup run has switched to the current key yet.
+ */
 export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
-/** How many earlier keys are kept: that many rotations may pass while S3 is out of reach. */
+/** Number of previous backup keys to keep. This many rotations can occur while S3 is unreachable. */
 export const BACKUP_KEYS_KEPT = 5;
 
-/** Which of them an environment needs depends on its `alerts` section. */
+/** Secrets for sending alerts. An environment's `alerts` section determines which of them it needs. */
 const ALERT_SECRETS: readonly Secret[] = Object.entries({
   ALERT_TOKEN: "bearer token for a JSON or ntfy alert destination",
   ALERT_URL: "alerts.destination, if the URL contains a secret",
@@ -232,31 +240,31 @@ const PLATFORM_SECRETS: readonly Secret[] = [
 export const SECRETS: readonly Secret[] = [...appSecrets(), ...PLATFORM_SECRETS];
 
 /**
- * Paths that must exist in Vault before their readers can start, even if they are empty:
- * a template waits for a missing path for ever.
+ * Returns the paths that must exist in Vault, even if empty, before their readers can start. A Nomad template waits
+ * indefinitely for a missing path.
  */
 export function pathsThatMustExist(): string[] {
   return [...new Set(SECRETS.filter((secret) => secret.readers.length > 0).map((secret) => secret.path))].sort();
 }
 
-/** Secrets that a job may read. */
+/** Returns the secrets that a job may read. */
 export function secretsFor(job: JobName): Secret[] {
   return SECRETS.filter((secret) => secret.readers.includes(job));
 }
 
-/** Paths that a job may read, each once, sorted. */
+/** Returns the distinct secret paths that a job may read, sorted. */
 export function secretPathsFor(job: JobName): string[] {
   return [...new Set(secretsFor(job).map((secret) => secret.path))].sort();
 }
 
-/** Jobs that read a secret; the others get no policy in the secret store. */
+/** Returns the jobs that read at least one secret. Other jobs get no policy in the secret store. */
 export function jobsWithSecrets(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => secretPathsFor(job).length > 0);
 }
 
 /**
- * The secret behind a field, for a job that may read it.
- * @throws Error when the catalog does not grant it: the task's policy would refuse.
+ * Looks up a secret by its field name, and checks that the job may read it.
+ * @throws Error if the secret is unknown or the job is not among its readers
  */
 export function secretFor(job: JobName, field: string): Secret {
   const secret = SECRETS.find((s) => s.field === field);
@@ -268,7 +276,7 @@ export function secretFor(job: JobName, field: string): Secret {
   return secret;
 }
 
-/** Without Vault, the Nomad variable that holds the fields of a secret's path. */
+/** Returns the Nomad variable that stores the secrets at `path` in an environment without Vault. */
 export function secretVariable(path: string): string {
   return `secrets/${path}`;
 }

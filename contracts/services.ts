@@ -1,23 +1,28 @@
 /**
- * Names and ports that jobs, policies, DNS and operators agree on. They are
- * known at synth, so no stack asks another one for them.
+ * Names and ports shared by jobs, policies, DNS and operators. They are known at synth, so they need no cross-stack
+ * references.
  */
 import { port, type Port } from "./units";
 
-/** A service that is one container and nothing else: one copy, on any app node that has room. */
+/**
+ * Specification of a service that consists of a single container. It runs as one replica, on any app node with enough
+ * capacity.
+ */
 export interface Container {
-  /** Repository of its image; the digest comes from images.lock.json. */
+  /** Image repository. The digest comes from images.lock.json. */
   readonly image: string;
-  /** The digest is taken from this tag. */
+  /** Image tag from which the digest is resolved. */
   readonly tag: string;
   readonly command?: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string>>;
-  /** Inside the container. Others find it by its name in Consul (SRV), on a port that Nomad gives. */
+  /**
+   * Port inside the container. Nomad publishes it on a dynamic port, which clients find through Consul's SRV records.
+   */
   readonly port: number;
-  /** Answers 2xx to GET while it is well. */
+  /** Path of the HTTP health check. GET must return 2xx while the service is healthy. */
   readonly health: string;
   readonly cpuMhz: number;
-  /** "64MiB" */
+  /** Memory reservation, for example "64MiB". */
   readonly memory: string;
 }
 
@@ -28,29 +33,33 @@ interface Options {
 }
 
 interface ServiceRecord {
-  /** Id of the Nomad job, and its name everywhere. */
+  /** Id and name of the Nomad job. */
   readonly job: `gvfx-${string}`;
-  /** Consul services that it registers, and no other job may. */
+  /** Consul services that only this job may register. */
   readonly registers: readonly string[];
-  /** One allocation on each node that its constraints admit, which Nomad does not place again by itself once it has failed. */
+  /**
+   * Marks a system job: one allocation on each node that meets its constraints. Nomad does not reschedule a failed
+   * allocation.
+   */
   readonly system?: true;
-  /** Section of the environment without which it is not deployed. */
+  /** Environment section that must be present for the job to be deployed. */
   readonly onlyWith?: keyof Options;
   /**
-   * Where its metrics are, in Prometheus' format: a Consul service, and a path. A service that drains names the gateway's:
-   * Prometheus keeps its connection open, which counts as a call, and would hold a deploy for the longest drain.
+   * Consul service and path of the job's Prometheus metrics. A service that drains connections is scraped through the
+   * gateway: Prometheus keeps its connection open, which counts as an active call and would delay a deploy for the full
+   * drain timeout.
    */
   readonly metrics?: readonly [service: string, path: string];
-  /** Its whole specification. A service without this has one in constructs/jobs. */
+  /** Complete specification of a single-container service. Other services are specified in constructs/jobs. */
   readonly container?: Container;
 }
 
-/** What the platform runs: a job each. */
+/** The platform's services. Each runs as one Nomad job. */
 const SERVICES = {
   postgres: {
     job: "gvfx-postgres",
     registers: ["gvfx-postgres"],
-    // An exporter in the metrics job: Postgres itself has no metrics.
+    // Postgres has no metrics endpoint, so the metrics job runs an exporter for it.
     metrics: ["gvfx-metrics-postgres", "/metrics"],
   },
   objectstore: { job: "gvfx-objectstore", registers: ["gvfx-objectstore"] },
@@ -67,7 +76,7 @@ const SERVICES = {
     job: "gvfx-gateway",
     registers: ["gvfx-frontend", "gvfx-api", "gvfx-rl-service"],
     system: true,
-    // The gateway's only port that users do not reach.
+    // The gateway serves its metrics on the RL service's port, its only port that users cannot reach.
     metrics: ["gvfx-rl-service", "/.gvfx/metrics"],
   },
   guardian: { job: "gvfx-guardian", registers: ["gvfx-guardian"], metrics: ["gvfx-guardian", "/metrics"] },
@@ -88,13 +97,13 @@ export type JobKey = keyof typeof SERVICES;
 export const JOB_KEYS = Object.keys(SERVICES) as JobKey[];
 const recordOf = (key: JobKey): ServiceRecord => SERVICES[key];
 
-/** Names of the jobs. */
+/** Nomad job names, by job key. */
 export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key].job])) as {
   readonly [Key in JobKey]: (typeof SERVICES)[Key]["job"];
 };
 export type JobName = (typeof JOBS)[JobKey];
 
-/** Jobs that an environment asks for. */
+/** Returns the jobs that an environment deploys. */
 export function jobsOf(environment: Options): readonly JobName[] {
   return JOB_KEYS.filter((key) => {
     const { onlyWith } = recordOf(key);
@@ -102,24 +111,27 @@ export function jobsOf(environment: Options): readonly JobName[] {
   }).map((key) => JOBS[key]);
 }
 
-/** Jobs of kind system, whose failed allocations Nomad does not replace. The backup stream runs on one app node, the others on both. */
+/**
+ * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream runs on one app node, the
+ * others on both.
+ */
 export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => recordOf(key).system).map((key) => JOBS[key]);
 
-/** Consul services that a job registers, and no other job may. */
+/** Returns the Consul services that only this job may register. */
 export function servicesOf(job: JobName): readonly string[] {
   return recordOf(JOB_KEYS.find((key) => JOBS[key] === job)!).registers;
 }
 /** Every Consul service that a job of the platform registers. */
 export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => recordOf(key).registers);
 
-/** Services that have metrics, each by the short name of its job. */
+/** Prometheus scrape targets: each job's name without "gvfx-", and the Consul service and path of its metrics. */
 export const MEASURED: readonly { readonly name: string; readonly service: string; readonly path: string }[] =
   JOB_KEYS.flatMap((key) => {
     const { metrics, job } = recordOf(key);
     return metrics ? [{ name: job.replace("gvfx-", ""), service: metrics[0], path: metrics[1] }] : [];
   });
 
-/** Services that are run by their record alone. */
+/** Key of a single-container service, whose job is generated from its `container` specification. */
 export type ContainerKey = {
   [Key in JobKey]: (typeof SERVICES)[Key] extends { readonly container: Container } ? Key : never;
 }[JobKey];
@@ -127,9 +139,11 @@ export const CONTAINER_KEYS = JOB_KEYS.filter((key) => recordOf(key).container) 
 export function containerOf(key: ContainerKey): Container {
   return recordOf(key).container!;
 }
-/** Jobs that nothing in their stack waits for: containers alone, and what an environment asks for. */
+/**
+ * Keys of the add-on jobs: single-container services and optional jobs. No other job in their stack depends on them.
+ */
 export const ADDED_KEYS = JOB_KEYS.filter((key) => recordOf(key).container ?? recordOf(key).onlyWith);
-/** A value for each service that is run by its record alone. */
+/** Builds a record with one value for each single-container service. */
 export function byContainer<T>(
   value: (container: Container, key: ContainerKey) => T,
 ): Readonly<Record<ContainerKey, T>> {
@@ -154,7 +168,7 @@ export const APP_SERVICE_JOB: Readonly<Record<AppService, JobName>> = {
 export const GATEWAY_SERVICES = ["frontend", "api", "rl-service"] as const;
 export type GatewayService = (typeof GATEWAY_SERVICES)[number];
 
-/** Consul service name that users and jobs resolve. */
+/** Returns the Consul service name that users and jobs resolve. */
 export function serviceName(
   service:
     | GatewayService
@@ -170,12 +184,15 @@ export function serviceName(
   return `gvfx-${service}`;
 }
 
-/** Consul service name under which the allocations of a gateway service register. */
+/** Returns the Consul service name under which the allocations behind the gateway register. */
 export function allocationServiceName(service: GatewayService): string {
   return `gvfx-${service}-alloc`;
 }
 
-/** Ports that the app's contract fixes. An environment may move the data-plane ones, never the first three. */
+/**
+ * Default ports of the services. An environment may change the data plane's ports; the app's contract fixes the first
+ * three.
+ */
 export const DEFAULT_PORTS = {
   frontend: port(3000),
   api: port(8787),
@@ -189,7 +206,7 @@ export const DEFAULT_PORTS = {
 /** The guardian's port inside its container; Nomad publishes it on a dynamic one. */
 export const GUARDIAN_PORT = port(9465);
 
-/** Ports of Nomad, Consul and Vault as their projects document them. */
+/** Standard ports of Nomad, Consul, Vault, DNS and SSH. */
 export const CLUSTER_PORTS = {
   nomadHttp: port(4646),
   nomadRpc: port(4647),
@@ -207,10 +224,10 @@ export const CLUSTER_PORTS = {
   ssh: port(22),
 } satisfies Readonly<Record<string, Port>>;
 
-/** Range from which Nomad gives an allocation its port (Nomad's own default), both ends included. */
+/** Inclusive range of the dynamic ports that Nomad assigns to allocations. This is Nomad's default. */
 export const NOMAD_DYNAMIC_PORTS = { min: port(20_000), max: port(32_000) } satisfies Readonly<Record<string, Port>>;
 
-/** The five buckets that Convex keeps apart; any one missing makes it fall back silently to local disk. */
+/** Convex's five S3 buckets, by environment variable. If any is missing, Convex silently falls back to local disk. */
 export const CONVEX_BUCKETS = {
   S3_STORAGE_EXPORTS_BUCKET: "convex-exports",
   S3_STORAGE_SNAPSHOT_IMPORTS_BUCKET: "convex-snapshot-imports",
@@ -219,7 +236,10 @@ export const CONVEX_BUCKETS = {
   S3_STORAGE_SEARCH_BUCKET: "convex-search",
 } as const;
 
-/** Consul KV keys that decide who runs the worker and where users land. Owner and lease are siblings: one transaction covers both. */
+/**
+ * Consul KV keys that control who runs the worker and where traffic is routed. The owner and lease keys are siblings,
+ * so that one transaction covers both.
+ */
 export const CUTOVER_KEYS = {
   workerOwner: "worker-owner",
   workerLease: "worker-lease",
@@ -230,7 +250,7 @@ export const WORKER_OWNERS = ["legacy", "nomad", "nobody"] as const;
 export const TRAFFIC_TARGETS = ["legacy", "nomad"] as const;
 export const SECTION_STATES = ["closed", "open"] as const;
 
-/** Node classes: the one that runs the app and the one that never runs anything. */
+/** Nomad node classes: `app` nodes run the jobs, and the `witness` runs none. */
 export const NODE_CLASS = { app: "app", witness: "witness" } as const;
 /** The Nomad host network on which everything is published; its CIDR is the tailnet's. */
 export const HOST_NETWORK = "tailnet";

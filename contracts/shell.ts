@@ -1,6 +1,4 @@
-/** Text for shells. */
-
-/** Quotes any text as one word of a shell. */
+/** Quotes any text as a single POSIX shell word. */
 export function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,41 +1,71 @@
 /**
- * What the one worker rests on besides the environment: times of Consul and Nomad
- * that no setting of ours changes, each with where it was read, and the platform's
- * own promises. environments/singleton puts them together.
+ * Constants behind the guarantee of a single worker: timings of Consul and Nomad that the platform does not configure,
+ * each with its source, and the platform's own limits. environments/singleton checks them against an environment's
+ * settings.
  */
 import { LONGEST_CALL } from "./http";
 import { Duration } from "./units";
 
-/** Room that every inequality must leave: for clocks, a loaded machine and what was not thought of. */
+/** Safety margin for the timing inequalities. It covers clock error, machine load and unforeseen delays. */
 export const LEAST_MARGIN = Duration.seconds(1);
 
-/** Consul refuses a session with less (agent/consul/config.go, SessionTTLMin). */
+/** Shortest session TTL that Consul accepts (agent/consul/config.go, SessionTTLMin). */
 export const LEAST_SESSION_TTL = Duration.seconds(10);
-/** Consul ends a session that is not renewed at twice its TTL (agent/structs/structs.go, SessionTTLMultiplier; measured: 20.0 to 20.2 s for 10). */
+/**
+ * Consul invalidates an unrenewed session after twice its TTL (agent/structs/structs.go, SessionTTLMultiplier).
+ * Measured: 20.0 to 20.2 s for a TTL of 10 s.
+ */
 export const SESSION_TTL_MULTIPLE = 2;
-/** Consul cuts a longer one down without a word (agent/structs/structs.go, MaxLockDelay; agent/consul/state/session.go). */
+/**
+ * Longest lock-delay that Consul applies. It silently caps longer values (agent/structs/structs.go, MaxLockDelay;
+ * agent/consul/state/session.go).
+ */
 export const LONGEST_LOCK_DELAY = Duration.seconds(60);
-/** So long a leader that has lost the others may still answer: Raft's leader lease of 500 ms times Consul's multiplier of 5 (agent/consul/config.go, DefaultRaftMultiplier). */
+/**
+ * How long a partitioned Consul leader may keep responding: Raft's leader lease of 500 ms times Consul's multiplier of
+ * 5 (agent/consul/config.go, DefaultRaftMultiplier).
+ */
 export const STALE_CONSUL_LEADER = Duration.ms(2_500);
 
-/** Longest wait of a Nomad client until it tries again, when there was no leader (client/client.go, getHeartbeatRetryIntv: 15 s and up to as much, or 25 s and up to 5). */
+/**
+ * Longest delay before a Nomad client retries a heartbeat after finding no leader: 15 s plus up to 15 s, or 25 s plus
+ * up to 5 s (client/client.go, getHeartbeatRetryIntv).
+ */
 export const LONGEST_HEARTBEAT_RETRY = Duration.seconds(30);
-/** Its wait when a heartbeat is overdue (the same function: 1 s and up to 1 s). */
+/**
+ * Longest delay before a Nomad client retries an overdue heartbeat: 1 s plus up to 1 s (client/client.go,
+ * getHeartbeatRetryIntv).
+ */
 export const OVERDUE_HEARTBEAT_RETRY = Duration.seconds(2);
-/** Nomad draws a heartbeat's time at random from the least one to twice that (nomad/heartbeat.go, resetHeartbeatTimer). */
+/**
+ * Nomad picks each heartbeat TTL at random, between the minimum TTL and this multiple of it (nomad/heartbeat.go,
+ * resetHeartbeatTimer).
+ */
 export const HEARTBEAT_TTL_SPREAD = 2;
-/** Nomad's servers have a new leader (measured with the start of an allocation: 3.1 s at most, of 2). */
+/**
+ * Time allowed for Nomad's servers to elect a new leader. Measured: at most 3.1 s in 2 runs, including the start of an
+ * allocation.
+ */
 export const NOMAD_ELECTION = Duration.seconds(5);
 
-/** From the moment a replacement may run until it works: placement, container, first rows (lab: 10 s from the kill of a node, its detection included). */
+/**
+ * Time allowed for a replacement worker to be placed, start its container and write its first rows. Measured in the
+ * lab: 10 s after killing a node, including the detection of its loss.
+ */
 export const WORKER_START = Duration.seconds(5);
-/** From the order to kill until everything that the worker started is seen dead: a tick of 100 ms, and room for a busy machine. */
+/**
+ * Time allowed to kill all of the worker's processes and confirm that they have exited: one 100 ms tick, plus a margin
+ * for a busy machine.
+ */
 export const KILL_AND_VERIFY = Duration.seconds(1);
 
 /** Longest time without a worker when a node is lost, even if it was Nomad's leader. */
 export const LONGEST_GAP = Duration.seconds(45);
 
-/** What is promised of the drill's cases, besides that two workers never run at once. The ids are those of the margins in docs/reference/drill.md. */
+/**
+ * Limits that the platform guarantees in the drill's scenarios, in addition to never running two workers at once. The
+ * ids match those of the margins in docs/reference/drill.md.
+ */
 export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
   {
     id: "hand-over",
@@ -51,27 +81,35 @@ export const PROMISES: readonly { readonly id: string; readonly what: string; re
 ];
 
 /**
- * Ceiling of a task's kill timeout on every client: 30 s unless it is set, and what
- * a job asks for beyond it is cut off without a word. It must admit a drain as long
- * as the longest call.
+ * `max_kill_timeout` of every Nomad client. Nomad's default is 30 s, and it silently caps a task's longer kill timeout.
+ * The value must allow a drain that lasts as long as the longest HTTP call.
  */
 export const MAX_KILL_TIMEOUT = LONGEST_CALL.plus(Duration.minutes(10));
 
-/** A renewal is two requests, one after the other; so is giving the lease back: release, then destroy. */
+/**
+ * Number of sequential Consul requests in a lease renewal, and also in a lease release (release the lock, then destroy
+ * the session).
+ */
 export const REQUESTS_IN_A_ROW = 2;
 
-/** The part of the lease's times that decides how long an ordered stop may take. */
+/** The lease timings that determine how long a planned stop of the worker can take. */
 export interface StopTimes {
   readonly stopGrace: Duration;
   readonly requestTimeout: Duration;
 }
 
-/** What an ordered stop takes at most: the worker's own end, the kill of what is left, and two requests that give the lease back. */
+/**
+ * Returns the longest duration of a planned stop: the worker's grace period, killing its remaining processes, and two
+ * requests to release the lease.
+ */
 export function longestStop({ stopGrace, requestTimeout }: StopTimes): Duration {
   return stopGrace.plus(KILL_AND_VERIFY).plus(requestTimeout.times(REQUESTS_IN_A_ROW));
 }
 
-/** Killed any sooner, the lease is not given back, and the next worker waits until Consul takes it: half a minute instead of nothing. */
+/**
+ * Returns the worker task's kill timeout. If the task were killed sooner, it would not release the lease, and the next
+ * worker would wait about half a minute for Consul to free it.
+ */
 export function workerKillTimeout(lease: StopTimes): Duration {
   return longestStop(lease).plus(LEAST_MARGIN);
 }

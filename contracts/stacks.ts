@@ -1,2 +1,2 @@
-/** Stack ids in the order of their dependencies. A lab has one before them, "lab". */
+/** Stack ids in dependency order. A lab has an additional first stack, "lab". */
 export const STACK_IDS = ["foundation", "data-plane", "app", "cutover"] as const;

@@ -1,14 +1,14 @@
-/** Text files as people's programs save them. */
+/** Reads a text file that may be encoded as UTF-8 or UTF-16. */
 import { readFileSync } from "node:fs";
 
 export function readText(path: string): string {
   return decoded(readFileSync(path));
 }
 
-/** UTF-8, or the UTF-16 that Windows PowerShell's `>` writes; a byte-order mark is no part of the text. */
+/** Decodes UTF-8, or the UTF-16 that Windows PowerShell's `>` writes. Strips the byte-order mark. */
 export function decoded(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  // Without a mark, a Latin letter in UTF-16 has a zero beside it.
+  // Without a byte-order mark, UTF-16 is recognized by the zero byte of its first Latin character.
   const encoding =
     (first === 0xff && second === 0xfe) || second === 0
       ? "utf-16le"

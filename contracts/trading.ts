@@ -1,9 +1,15 @@
 /** Paths and status of a trading halt, shared by the gateway and the CLI (docs/guides/trading-halt.md). */
 
-/** The gateway answers GET itself: `{ "trading": "halted" | "open", "inFlight": <requests that may open a position> }`. */
+/**
+ * Path at which the gateway itself responds to GET with `{ "trading": "halted" | "open", "inFlight": <requests that may
+ * open a position> }`.
+ */
 export const TRADING_STATE_PATH = "/.gvfx/trading";
 
-/** 423 Locked. A 5xx would count as an outage in the error ratios, and invite a retry. */
+/**
+ * HTTP status of a request that a halt blocks: 423 Locked. A 5xx would count as an outage in the error ratios, and
+ * invite a retry.
+ */
 export const HALTED_STATUS = 423;
 
 /** The app's configuration route, which can also clear the kill switch. */

@@ -1,7 +1,6 @@
 /**
- * Units. A duration is a Duration, bytes are a Size, a port is a Port: the Nomad
- * job API takes durations as integer nanoseconds and memory as MiB, HAProxy takes
- * milliseconds, the app takes minutes. The unit is chosen where a value is rendered.
+ * Value types for durations, sizes and ports. Consumers need different units: the Nomad job API takes nanoseconds and
+ * MiB, HAProxy takes milliseconds, and the app takes minutes. A value is converted only where it is rendered.
  */
 
 const DURATION_UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -33,8 +32,8 @@ export class Duration {
   }
 
   /**
-   * Reads "250ms", "30s", "1h30m", "365d".
-   * @throws RangeError when the text is no such duration.
+   * Parses a duration such as "250ms", "30s", "1h30m" or "365d".
+   * @throws RangeError if the text is not a valid duration
    */
   static parse(text: string): Duration {
     if (!/^(\d+(ms|s|m|h|d))+$/.test(text)) {
@@ -70,7 +69,9 @@ export class Duration {
     return this.milliseconds > other.milliseconds;
   }
 
-  /** The shortest text that Nomad, Consul, Terraform and Go read: "1h30m", "250ms". */
+  /**
+   * Formats the duration in the compact syntax that Nomad, Consul, Terraform and Go accept, such as "1h30m" or "250ms".
+   */
   toString(): string {
     if (this.milliseconds === 0) return "0s";
     let rest = this.milliseconds;
@@ -101,8 +102,8 @@ export class Size {
   }
 
   /**
-   * Reads "512MiB", "2GiB".
-   * @throws RangeError when the text is no such size, or a decimal unit is used.
+   * Parses a size such as "512MiB" or "2GiB".
+   * @throws RangeError if the text is not a valid size, or has a decimal unit
    */
   static parse(text: string): Size {
     const match = /^(\d+)(KiB|MiB|GiB|TiB)$/.exec(text);
@@ -135,7 +136,10 @@ export class Size {
 /** A TCP or UDP port, 1 to 65535. */
 export type Port = number & { readonly __port: unique symbol };
 
-/** @throws RangeError outside 1 to 65535. */
+/**
+ * Converts a number to a Port.
+ * @throws RangeError unless it is an integer from 1 to 65535
+ */
 export function port(n: number): Port {
   if (!Number.isInteger(n) || n < 1 || n > 65_535)
     throw new RangeError(`${n} is not a port: use a whole number from 1 to 65535`);

@@ -1,27 +1,27 @@
-/** Nomad variables that jobs read at run time, and who reads which. */
+/** Paths of the Nomad variables that jobs read at run time, and the services that read each. */
 import { APP_SERVICES, type AppService } from "./services";
 
-/** The market catalog. */
+/** Path of the Nomad variable that holds the market catalog. */
 export const MARKET_VARIABLE = "gvfx/market";
 
-/** Tuning of one service. */
+/** Returns the path of the Nomad variable that holds a service's tuning. */
 export function tuningVariable(service: AppService): string {
   return `gvfx/tuning/${service}`;
 }
 
-/** Folder of the cutover ledger: one variable an entry. */
+/** Path prefix of the cutover ledger, which has one Nomad variable per entry. */
 export const CUTOVER_VARIABLES = "gvfx/cutover";
 
-/** Entries that the guardian writes; the rest of the ledger is the operator's. */
+/** Path prefix of the ledger entries that the guardian writes. The operator writes all other entries. */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
-/** Incidents that the guardian has paged for and not yet resolved. */
+/** Path of the Nomad variable that lists the incidents that the guardian has paged for and not yet resolved. */
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */
 export const MARKET_READERS: readonly AppService[] = ["api", "worker", "frontend"];
 
-/** Variables that a service's job may read. */
+/** Returns the paths of the Nomad variables that a service's job may read. */
 export function variablesFor(service: AppService): string[] {
   return [...(MARKET_READERS.includes(service) ? [MARKET_VARIABLE] : []), tuningVariable(service)];
 }

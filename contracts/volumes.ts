@@ -1,34 +1,39 @@
-/** Static host volumes: what a node's agent declares, a job mounts, and a deployer's policy admits. */
+/** Static host volumes, which Nomad agents declare, jobs mount, and the deployer's ACL policy allows. */
 import { JOBS, type JobName } from "./services";
 import { Size } from "./units";
 
-/** Jobs that keep data on the data node. Convex is none of them: its data is in Postgres and MinIO. */
+/** Jobs that store data on the data node. Convex is not included, because its data is in Postgres and MinIO. */
 export const STATEFUL_JOBS: readonly JobName[] = [JOBS.postgres, JOBS.objectstore];
 
 /**
- * Every job with a host volume. Each app node declares all of them: what is pinned to
- * one node today runs on the other after `dataPlane.node` was changed, which is when
- * that node is lost and foundation cannot be deployed to it. A volume that is empty
- * there is refused by its job (constructs/jobs/postgres.ts, objectstore.ts), and
- * backups use the data node only while the other is down: one lost node must not take both.
+ * Jobs with a host volume. Both app nodes declare all volumes, so that the jobs can move by changing `dataPlane.node`
+ * after a node is lost, when foundation cannot be deployed to that node. A job refuses to start on an empty volume
+ * (constructs/jobs/postgres.ts, objectstore.ts). Backups use the data node only while the other node is down, so that
+ * losing one node cannot destroy both the data and its backups.
  */
 export const VOLUME_JOBS: readonly JobName[] = [...STATEFUL_JOBS, JOBS.backup];
 
-/** Free space that backups leave on their disk, which a Nomad and a Consul server share: a day of their logs and snapshots, many times over. */
+/**
+ * Free space that backups must leave on their disk, which a Nomad and a Consul server share. It is many times the size
+ * of one day of their logs and snapshots.
+ */
 export const BACKUP_DISK_RESERVE = Size.gibibytes(2);
 
-/** Name of the host volume of a job. Host volumes belong to a node, not to a namespace. */
+/** Returns the name of a job's host volume. Host volumes belong to a node, not to a namespace. */
 export function hostVolume(job: JobName): string {
   return job;
 }
 
 /**
- * A file of this name in a volume permits its job to initialize it once. `gvfx deploy` writes it, and the job removes it.
- * It is lost together with the disk, so a replaced or unmounted disk never has it. It holds its expiry, in seconds since 1970.
+ * Name of the file in a volume that permits its job to initialize the volume once. `gvfx deploy` writes it, and the job
+ * removes it. A replaced or unmounted disk therefore never has it. It contains its expiry time, in Unix seconds.
  */
 export const FIRST_BOOT_PERMIT = ".gvfx-first-boot";
 
-/** The Consul key which records that an environment's first boot was permitted. It outlives nodes and Terraform states. */
+/**
+ * Returns the Consul key that records that an environment's first boot was permitted. The key survives the loss of
+ * nodes and Terraform state.
+ */
 export function firstBootKey(namespace: string): string {
   return `${namespace}/first-boot`;
 }

@@ -1,16 +1,16 @@
 "use strict";
-// Sources that an operator edits, compiled and run: what is wrong with them is told by file, line and column.
+// Compiles and runs source files that an operator edits, and reports their errors with file, line and column.
 const { createRequire, SourceMap } = require("node:module");
 const { dirname, relative, resolve } = require("node:path");
 const { Script } = require("node:vm");
 
-/** What is wrong with a source; the message is all that an operator needs. */
+/** An error in a source file. Its message is sufficient for the operator, without a stack trace. */
 class SourceError extends Error {}
 
 /**
- * What esbuild makes of a source; nothing is written.
- * @param options esbuild's, beyond those that every source here has
- * @throws SourceError that lists everything that esbuild found
+ * Bundles sources in memory with esbuild.
+ * @param options esbuild options, merged over the common defaults
+ * @throws SourceError that lists all of esbuild's errors
  */
 function compiled(options) {
   try {
@@ -40,16 +40,19 @@ function compiled(options) {
 
 const HEAD = "(function (exports, require, module, __filename, __dirname) {";
 
-/** A compiled text, ready to run as a module. @param file path that it is taken for */
+/**
+ * Wraps compiled code in a CommonJS module function, and returns it as a `vm.Script`.
+ * @param file the file name to show in stack traces
+ */
 function wrapped(text, file, cachedData) {
   return new Script(`${HEAD}${text}\n})`, { filename: file, cachedData });
 }
 
 /**
- * Runs a module. @returns its exports
- * @param file path that it is taken for: what it requires is looked for from there
- * @param map makes the text's source map; only asked when something throws
- * @throws SourceError that names the place in the sources; what was thrown is its cause
+ * Runs a script as a CommonJS module, and returns its exports.
+ * @param file the module's path, from which `require` resolves
+ * @param map returns the script's source map; called only if the module throws
+ * @throws SourceError with the source location, and the thrown error as its cause
  */
 function evaluated(script, file, map) {
   const module = { exports: {} };
@@ -64,7 +67,10 @@ function evaluated(script, file, map) {
   return module.exports;
 }
 
-/** Where in the sources something was thrown: "environments/eu.ts:3:9: ". */
+/**
+ * Returns the source location of a thrown error as a message prefix, such as "environments/eu.ts:3:9: ", or "" if it is
+ * unknown.
+ */
 function thrownAt(error, file, map) {
   const frame = String(error?.stack)
     .split("\n")
@@ -77,7 +83,7 @@ function thrownAt(error, file, map) {
     : `${placeOf(resolve(dirname(file), at.originalSource), at.originalLine + 1, at.originalColumn + 1)}: `;
 }
 
-/** As it is found from here, where that is shorter. */
+/** Formats `path:line:column`. The path is relative if it is inside the working directory. */
 function placeOf(path, line, column) {
   const near = relative(process.cwd(), path);
   return `${near.startsWith("..") ? path : near}:${line}:${column}`;

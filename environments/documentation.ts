@@ -1,25 +1,31 @@
-/** Finds what is not filled in yet: values of the worked example (example.ts) that the operator has to replace. */
+/** Finds placeholders: values from the example environment (example.ts) that the operator has not replaced yet. */
 import { ProblemError } from "../contracts/problem";
 import { production, staging } from "./example";
 
 export interface DocumentationValue {
-  /** Where it stands, for example `nodes[0].tailnetName`. */
+  /** Path of the field, for example `nodes[0].tailnetName`. */
   readonly path: string;
   readonly value: string;
 }
 
-/** Names that belong to nobody, by RFC 2606 and by the example's tailnet. */
+/** Matches the example domains that RFC 2606 reserves, and the example's tailnet. */
 const NAME = /(^|[^\w-])example(-tailnet)?\.(com|net|org|ts\.net)\b/;
 const KEY = /^(ssh|ecdsa)-\S+ |^-----BEGIN /;
 const NO_CHECKSUM = /^0{64}$/;
-/** Address of a node or server. 100.100.100.100 is every tailnet's own resolver, 127.0.0.1 every machine itself. */
+/**
+ * Matches the IPv4 address of a node or server. Excludes the tailnet resolver 100.100.100.100 and 127.0.0.1, which are
+ * valid everywhere.
+ */
 const ADDRESS = /\b(?!(100\.100\.100\.100|127\.0\.0\.1)\b)\d+\.\d+\.\d+\.\d+\b/;
-/** Parts whose addresses commands connect to. */
+/** Matches the environment sections whose addresses commands connect to. */
 const REACHED = /^(nodes|witness|nomad|consul|vault|images)\b/;
 
 const example = [...strings(production), ...strings(staging)].map(({ value }) => value);
 const keys = new Set(example.filter((value) => KEY.test(value)));
-/** With those that only production.ts has. It is not imported, since the operator may have edited it. */
+/**
+ * Placeholder addresses, including the two that occur only in production.ts. That file is not imported, because the
+ * operator may have edited it.
+ */
 const addresses = new Set([
   ...example.filter((value) => ADDRESS.test(value)),
   "100.64.0.13",
@@ -27,9 +33,8 @@ const addresses = new Set([
 ]);
 
 /**
- * Every value of an environment that is still the example's. An operator's own
- * address can equal the example's by chance. So an address counts only while its
- * part, the nodes or Consul's authority hold another value of the example.
+ * Returns the values of an environment that are still placeholders. A real address can equal an example address by
+ * chance, so an address counts only if its own section, `nodes` or `lease` (Consul's CA) contains another placeholder.
  */
 export function documentationValues(environment: object): DocumentationValue[] {
   const all = strings(environment);
@@ -51,17 +56,20 @@ function strings(value: unknown, path = ""): DocumentationValue[] {
   );
 }
 
-/** Whether a command would connect to an address of the example. */
+/** Returns whether any placeholder is in a section whose addresses commands connect to. */
 export function leadsNowhere(values: readonly DocumentationValue[]): boolean {
   return values.some(({ path }) => REACHED.test(path));
 }
 
-/** The IP addresses and the example's host names in a text, such as a URL. */
+/** Returns the IP addresses and example host names in a text, such as a URL. */
 export function hostsIn(text: string): string[] {
   return text.split(/[^\w.-]+/).filter((word) => NAME.test(word) || ADDRESS.test(word));
 }
 
-/** Hosts left from the example, each with the first path that names it. One that the operator's cluster also has is not. */
+/**
+ * Maps each placeholder host to the first field that contains it. Excludes hosts that also belong to the operator's
+ * real cluster.
+ */
 export function exampleHosts(environment: object): Map<string, string> {
   const left = documentationValues(environment);
   const own = strings(environment)
@@ -71,7 +79,9 @@ export function exampleHosts(environment: object): Map<string, string> {
   return new Map(hosts.filter(([host]) => !own.includes(host)).reverse());
 }
 
-/** The values by the part of the environment that they are in: `nodes`, and which of it. */
+/**
+ * Groups placeholders by environment section. Returns each section's name with a comma-separated list of its fields.
+ */
 export function byPart(values: readonly DocumentationValue[]): [part: string, fields: string][] {
   return [...new Set(values.map(partOf))].map((part) => [
     part,
@@ -83,9 +93,9 @@ export function byPart(values: readonly DocumentationValue[]): [part: string, fi
 }
 
 /**
- * Returns the environment, if its cluster is filled in.
- * @param file that it is written in
- * @throws Error that lists what is to be filled in
+ * Returns the environment, unless its cluster settings still contain placeholders.
+ * @param file the environment's file, for the error message
+ * @throws Error that lists the placeholders to replace
  */
 export function filledIn<T extends object>(environment: T, file: string): T {
   const left = documentationValues(environment);

@@ -1,8 +1,8 @@
-/** An error as an operator reads it: what happened, why it matters, how to mend it. */
+/** Formats errors for the operator: what happened, why it matters, and how to fix it. */
 import { relative, resolve } from "node:path";
 
 const TAKE_OVER = 'use your own checkout, or take ownership: sudo chown -R "$(id -un)" .';
-/** How to mend what the system refused here, by its code. */
+/** Suggested fixes for file system errors, by error code. */
 const REFUSED: Readonly<Record<string, string>> = {
   EACCES: TAKE_OVER,
   EPERM: TAKE_OVER,
@@ -10,7 +10,10 @@ const REFUSED: Readonly<Record<string, string>> = {
   ENOSPC: "free disk space (df -h .), then rerun the command",
 };
 
-/** The message, which says how to mend it: a stack trace would hide that. What the system refused is put into words. */
+/**
+ * Returns an error's message without the stack trace, which would bury the suggested fix. Adds an explanation and a fix
+ * to file system errors in the working directory.
+ */
 export function formatError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path } = error as NodeJS.ErrnoException;

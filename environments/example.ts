@@ -1,13 +1,13 @@
 /**
- * The example with Vault, separate Consul servers and a witness that Vultr creates: two environments on one tailnet.
- * The lab, the docs and the tests build on it, so editing production.ts or staging.ts changes none of them.
- * Its exports have every default written out, for files that spread them.
+ * Example with Vault, separate Consul servers and a witness that Vultr creates: two environments on one tailnet. The
+ * lab, the docs and the tests build on it, so editing production.ts or staging.ts affects none of them. Its exports
+ * include every default, so that other files can spread them.
  */
 import type { EnvironmentInput } from "./schema";
 import { legacyCommands } from "./schema/legacy-commands";
 import { withDefaults } from "./with-defaults";
 
-/** The authority that signed the certificates of Consul's servers: public, a copy of consul.caFile. */
+/** Public certificate of the CA that signed the Consul servers' certificates. A copy of `consul.caFile`. */
 const CONSUL_AUTHORITY = `-----BEGIN CERTIFICATE-----
 MIIBpjCCAU2gAwIBAgIUCgeyanA2KemZ9BngcT73EOpUfvwwCgYIKoZIzj0EAwIw
 KTEnMCUGA1UEAwweQ29uc3VsIEFnZW50IENBIG9mIHRoZSBleGFtcGxlMB4XDTI2
@@ -61,7 +61,7 @@ export const production = withDefaults({
     consulTag: "tag:consul",
     vaultTag: "tag:vault",
   },
-  // These files never exist: what an operator commits for production changes nothing here.
+  // These files never exist, so the files that an operator commits for production cannot affect the example.
   nomad: { rotationFile: "environments/example.rotation.json", authorityFile: "environments/example.ca.pem" },
   lease: { fallback: { authority: { pem: CONSUL_AUTHORITY } } },
   consul: { address: "https://100.64.0.21:8501", servers: ["100.64.0.21", "100.64.0.22", "100.64.0.23"] },
@@ -110,7 +110,7 @@ export const production = withDefaults({
 
 const [first, second] = production.nodes;
 
-/** A second cluster on the tailnet. What it does not say, it shares with the first. */
+/** A second cluster on the same tailnet. It inherits every field that it does not override from `production`. */
 export const staging: InputWithVault = {
   ...production,
   name: "staging",

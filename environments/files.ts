@@ -1,4 +1,4 @@
-/** What an environment keeps in files of its own: the images' digests, which generations of its keys are in use, its authority. */
+/** Reads the files that accompany an environment: the image lock, the key rotation state and Nomad's CA certificate. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseImageLock, UNPINNED_IMAGES, type ImageLock } from "../contracts/images";
@@ -8,12 +8,15 @@ import { readText } from "../contracts/text-file";
 import { SOURCES } from "./place";
 import type { Environment } from "./schema";
 
-/** The digests: the committed file's, or those of the environment's own, which pins nothing before it is written. */
+/** Reads the environment's image digests from `images.lockFile`, or by default from the committed images.lock.json. */
 export function imageLock({ images }: Environment): ImageLock {
   return readImageLock(images.lockFile ?? join(SOURCES, "images.lock.json"));
 }
 
-/** @returns what pins nothing, where there is no such file @throws Error that lists every wrong entry */
+/**
+ * Reads an image lock file. If the file does not exist, no image is pinned.
+ * @throws Error that lists every invalid entry
+ */
 export function readImageLock(file: string): ImageLock {
   if (!existsSync(file)) return UNPINNED_IMAGES;
   let content: unknown;
@@ -29,12 +32,18 @@ export function readImageLock(file: string): ImageLock {
   return parseImageLock(content);
 }
 
-/** Which generations of the cluster's keys are in use, by the environment's file. @throws Error that lists what is wrong with it */
+/**
+ * Reads the key generations in use from the environment's rotation file.
+ * @throws Error that lists every validation error
+ */
 export function rotationOf({ nomad: { rotationFile } }: Environment): Rotation {
   return existsSync(rotationFile) ? parseRotation(readText(rotationFile), rotationFile) : FIRST_GENERATIONS;
 }
 
-/** PEM of the authority of Nomad's certificates, where the environment's file is there. @throws Error when it holds something else */
+/**
+ * Reads Nomad's CA certificate as PEM, or returns undefined if its file does not exist.
+ * @throws Error if the file contains anything but certificates
+ */
 export function authorityOf({ nomad: { authorityFile } }: Environment): string | undefined {
   return existsSync(authorityFile) ? parseAuthority(readText(authorityFile), authorityFile) : undefined;
 }

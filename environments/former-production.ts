@@ -1,4 +1,7 @@
-/** What production.ts was before it became the example without Vault. Deployed files spread it, so its layout must not change. */
+/**
+ * The earlier content of production.ts, with Vault. Environment files of existing deployments spread it, so its
+ * structure must not change.
+ */
 import { production as example, type InputWithVault } from "./example";
 
 export const production: InputWithVault = {

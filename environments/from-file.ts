@@ -1,4 +1,4 @@
-/** An environment in a file of its own, wherever it lies. */
+/** Loads an environment from a file at any path. */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { decoded } from "../contracts/text-file";
@@ -8,14 +8,15 @@ import type { Environment } from "./schema";
 
 const PACKAGE = "tv-goldviewfx-platform";
 
-/** Whether GVFX_ENV says a path, and no name. */
+/** Returns whether a GVFX_ENV value is a file path rather than an environment name. */
 export function isPath(selector: string): boolean {
   return /[./]/.test(selector);
 }
 
 /**
- * What a file says. It may import the platform's own files as "tv-goldviewfx-platform/environments/…", wherever it lies.
- * @throws SourceError when there is none, or it cannot be run
+ * Compiles and runs an environment file, and returns its unvalidated environment. The file may import
+ * "tv-goldviewfx-platform/environments/…" from any location.
+ * @throws SourceError if the file does not exist or cannot be run
  */
 export function readEnvironmentFile(file: string): unknown {
   if (!statSync(file, { throwIfNoEntry: false })?.isFile())
@@ -36,7 +37,7 @@ export function readEnvironmentFile(file: string): unknown {
     absWorkingDir: dirname(file),
     outfile,
     sourcemap: "external",
-    // The second is for a copy of production.ts outside this package.
+    // The "#former-production" alias lets a copy of production.ts work outside this package.
     alias: { [PACKAGE]: SOURCES, "#former-production": resolve(SOURCES, "environments/former-production.ts") },
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;
@@ -46,7 +47,10 @@ export function readEnvironmentFile(file: string): unknown {
   );
 }
 
-/** The default export, the only one that looks like an environment, or the whole of a JSON file. */
+/**
+ * Selects the environment from a file's exports: the default export, the only export that looks like an environment, or
+ * a JSON file's entire content.
+ */
 function environmentIn(exported: unknown, file: string): unknown {
   const all = Object.entries(exported ?? {});
   const found = all
@@ -60,12 +64,15 @@ function environmentIn(exported: unknown, file: string): unknown {
   );
 }
 
-/** It may have errors, which are told later. */
+/** Returns whether a value has the basic shape of an environment. It is validated later. */
 function isEnvironment(value: unknown): boolean {
   return typeof value === "object" && value !== null && "name" in value && "nodes" in value;
 }
 
-/** The environment of a file: its relative paths are meant from that file, and from wherever one works they are the same. */
+/**
+ * Resolves an environment's relative paths against `folder`, the location of its file, so that they refer to the same
+ * files from any working directory.
+ */
 export function seenFrom(folder: string, environment: Environment): Environment {
   const { backend, nomad, images } = environment;
   const here = (path: string): string => relative("", resolve(folder, path)) || ".";

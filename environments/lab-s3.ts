@@ -2,7 +2,7 @@
 import { labWithoutTailnet as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
-/** On the lab's network, where no machine has this address. */
+/** The lab's S3 server. Its address is on the lab's network, and no lab machine uses it. */
 export const LAB_S3 = { address: "100.127.0.91", port: 9000, bucket: "gvfx-backups" } as const;
 
 export const labWithS3: EnvironmentInput = {
@@ -16,13 +16,13 @@ export const labWithS3: EnvironmentInput = {
   },
 };
 
-/** The same after its first boot: as in production, an empty volume is refused. */
+/** The lab with S3 after its first boot. As in production, jobs refuse to start on an empty volume. */
 export const labRebuilt: EnvironmentInput = {
   ...labWithS3,
   dataPlane: { ...labWithS3.dataPlane, initializeEmptyVolumes: false },
 };
 
-/** The same with both app nodes lost: Nomad answers on the witness. */
+/** The lab with S3 after losing both app nodes. Nomad is reached through the witness. */
 export const labWitnessLeft: EnvironmentInput = {
   ...labRebuilt,
   nomad: { ...labRebuilt.nomad, address: "https://127.0.0.1:14647" },

@@ -1,7 +1,7 @@
 /**
- * The lab: the whole platform in containers on one machine (`npm run lab`).
- * The machines are made by LabStack; from foundation on, everything is what
- * the worked example has, at a smaller size. docs/guides/lab.md says what is a double.
+ * The lab: the whole platform in containers on one machine (`npm run lab`). LabStack creates the machines. The
+ * remaining stacks match the example environment, at a smaller size. docs/guides/lab.md lists the components that are
+ * test doubles.
  */
 import { byContainer } from "../contracts/services";
 import { production } from "./example";
@@ -12,19 +12,23 @@ const REGISTRY = "100.127.0.41:5000";
 const EXCHANGE = "100.127.0.51";
 /** Address of the exchange outside the tailnet. */
 const PUBLIC = "203.0.113.51";
-/** The lab's machines have this machine's architecture. */
+/** Returns the lab's download URL for a program. The lab's machines have the host's CPU architecture. */
 const archive = (program: string): string =>
   `https://${OUTSIDE_NAME}/${program}_linux_${process.arch === "arm64" ? "arm64" : "amd64"}.zip`;
-/** A node of the lab reserves little: each node counts the host's whole memory as its own. */
+/** Lab nodes reserve few resources, because each node reports the host's entire memory as its own. */
 const reserved = { cpuMhz: 200, memory: "256MiB", disk: "1GiB" };
 
-/** The lab on a container network instead of a tailnet, for an engine that cannot get headscale's image. Nothing is denied there. */
+/**
+ * The lab on a Docker network instead of a tailnet, for hosts that cannot pull headscale's image. No access policy is
+ * enforced.
+ */
 export const labWithoutTailnet: EnvironmentInput = {
   ...production,
   name: "lab",
   protect: false,
   requireImageDigests: true,
-  // Both are in the machines' image: nothing is downloaded that a checksum could refuse.
+  // Nomad and Consul are preinstalled in the node image, so nothing is downloaded and these checksums are never
+  // verified.
   versions: {
     ...production.versions,
     nomad: { ...production.versions.nomad, url: archive("nomad"), sha256: "f".repeat(64) },
@@ -59,13 +63,13 @@ export const labWithoutTailnet: EnvironmentInput = {
     rotationFile: ".gvfx/lab/rotation.json",
     authorityFile: ".gvfx/lab/nomad-ca.pem",
   },
-  // The lab's own authority, written as soon as it is made.
+  // The lab writes this CA file as soon as it has generated its CA.
   lease: { ...production.lease, fallback: { enabled: true, authority: { file: ".gvfx/lab/ca/lab.pem" } } },
   consul: {
     ...production.consul,
     address: "https://127.0.0.1:18501",
     servers: ["100.127.0.21", "100.127.0.22", "100.127.0.23"],
-    // The container engine's own resolver.
+    // Docker's embedded DNS resolver.
     recursors: ["127.0.0.11"],
   },
   vault: {
@@ -121,18 +125,19 @@ export const labWithoutTailnet: EnvironmentInput = {
     rlService: production.tuning.rlService,
   },
   coverage: {
-    // Three settlements of funding, and three calls' worth of candles.
+    // Covers three funding settlements, and as many candles as three requests return.
     history: "24h",
-    // The doubles ingest this interval alone.
+    // The test doubles ingest only this interval.
     intervals: ["1m"],
     live: "3m",
-    // The double of the worker has every pair and feed in 7 to 25 seconds; twice that, and a data move's freeze of ten between two.
+    // The worker double covers every pair and feed in 7 to 25 s. These limits allow twice that, plus a data move's 10 s
+    // freeze.
     maxSilence: {
       candles: "2m",
       orderbook: "1m",
       trades: "1m",
       funding: "8h30m",
-      // The app's own worker asks for it every two minutes, and the stream does not carry it.
+      // The real worker polls open interest every two minutes, because the stream does not carry it.
       open_interest: "2m30s",
       mark_index: "1m",
       ticker: "1m",
@@ -152,7 +157,7 @@ export const labWithoutTailnet: EnvironmentInput = {
       sharedBuffers: "64MiB",
     },
     killTimeout: "30s",
-    // Without a second copy: the lab has no other place.
+    // No S3 copy, because the lab has no off-site storage.
     backup: {
       ...production.dataPlane.backup,
       s3: undefined,
@@ -188,7 +193,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   },
   dataMove: {
     ...production.dataMove,
-    // The double of Convex runs nobody's code; GVFX_APP_SOURCE or --app-source takes the app's own.
+    // The Convex double does not run the app's functions. Set GVFX_APP_SOURCE or --app-source to use the real ones.
     app: { from: "folder", folder: "lab/convex-app" },
     // The legacy host's container does not resolve Consul's names.
     convexUrl: "http://100.127.0.11:3210",
@@ -196,7 +201,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     timescale: { host: "127.0.0.1", port: 5433, database: "legacy", schema: "public" },
     room: "1GiB",
     ordersWithin: "30s",
-    // The double's worker writes every 100 ms, and begins a run every ten seconds.
+    // The worker double writes every 100 ms, and begins a run every ten seconds.
     quietFor: "5s",
     writesWithin: "60s",
     criticalTables: ["agent_configurations", "ingestion_runs"],
@@ -204,10 +209,10 @@ export const labWithoutTailnet: EnvironmentInput = {
 
   cutover: {
     ...production.cutover,
-    // A rehearsal can wait for it.
+    // Short enough to wait for in a rehearsal.
     watch: "1m",
     trafficRequests: 80,
-    // Both sides, the load and all other programs share the machine's cores.
+    // A generous limit, because legacy, the platform, the load generator and all other programs share the host's cores.
     perfAtMostRatio: 5,
   },
 
@@ -271,7 +276,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   },
 };
 
-/** The lab on a tailnet of its own, where the policy decides who reaches what. */
+/** The lab on its own tailnet, with the access policy enforced. */
 export const lab: EnvironmentInput = {
   ...labWithoutTailnet,
   consul: { ...labWithoutTailnet.consul, recursors: production.consul.recursors },
@@ -300,19 +305,21 @@ export const lab: EnvironmentInput = {
       exit: "100.127.0.14",
     },
     published: [
-      // Postgres and MinIO are denied to operators.
+      // The tailnet policy denies operators access to Postgres and MinIO.
       ...labWithoutTailnet.lab!.published.filter(({ port }) => port !== 5432 && port !== 9000),
       { machine: "control", port: 443, on: 18_443 },
     ],
   },
 };
 
-/** The lab whose exchange takes orders from two addresses alone: those of the witness and of another exit node. */
+/**
+ * The lab with an exchange that accepts the platform's orders only through two exit nodes: the witness and one other.
+ */
 export const labWithEgress: EnvironmentInput = {
   ...lab,
   egress: {
     exitNodes: ["witness", lab.lab!.tailnet!.exit],
-    // Of the two, and of the legacy host, which trades until the cutover.
+    // Public addresses of the two exit nodes, and of the legacy host, which trades until the cutover.
     addresses: ["198.18.127.13", "198.18.127.14", "198.18.127.61"],
     askedAt: [`http://${PUBLIC}:8080/ip`],
   },
@@ -336,7 +343,7 @@ export const labWithEgress: EnvironmentInput = {
 /** Legacy's ports when it shares server-1's address with the gateway and the data plane, which use the usual ones. */
 const MOVED_PORTS = { ssh: 2222, frontend: 13_000, api: 18_787, rlService: 19_101, convex: 13_210 } as const;
 
-/** The lab with legacy on server-1 instead of on a host of its own: where an operator has no machine to spare. */
+/** The lab with legacy running on server-1, as for an operator who has no separate legacy host. */
 export const labLegacyOnServer1: EnvironmentInput = {
   ...labWithoutTailnet,
   name: "lab-legacy-on-server-1",
@@ -366,7 +373,9 @@ export const labLegacyOnServer1: EnvironmentInput = {
   },
 };
 
-/** The lab after server-1, with the data, is gone for good: what an operator changes then (docs/guides/restore.md). */
+/**
+ * The lab after the permanent loss of server-1, the data node, with the changes that docs/guides/restore.md prescribes.
+ */
 export const labWithoutServer1: EnvironmentInput = {
   ...lab,
   nomad: { ...lab.nomad, address: "https://127.0.0.1:14648" },

@@ -1,4 +1,4 @@
-/** Which environments there are, and the one that is asked for. */
+/** The registry of environments, and loading of the selected one. */
 import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -17,7 +17,10 @@ import { isShippedExample } from "./shipped";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
 
-/** What production.ts defines: its default export, or `production` in an operator's file that has none. */
+/**
+ * The environment in production.ts: its default export, or its `production` export if the operator's version has no
+ * default.
+ */
 export const production: EnvironmentFile = environmentOf(productionExports);
 
 function environmentOf(exported: { default?: EnvironmentFile; production?: EnvironmentFile }): EnvironmentFile {
@@ -26,8 +29,9 @@ function environmentOf(exported: { default?: EnvironmentFile; production?: Envir
 
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
- * Of the lab, to be chosen by hand and not counted among the environments. With its name and state: after a loss, without
- * a tailnet, behind exit nodes, with S3. With their own: legacy on a node, existing machines.
+ * Variants of the lab, which can be selected by name but are not listed as environments. Most share the lab's name and
+ * state: after a loss, without a tailnet, behind exit nodes, and with S3. Legacy on a node and existing machines are
+ * separate labs.
  */
 const VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,
@@ -46,32 +50,32 @@ export function environmentNames(): string[] {
   return Object.keys(ENVIRONMENTS);
 }
 
-/** Where the other environments keep their states. */
+/** Returns the Terraform backends of all registered environments except the named one. */
 export function otherBackends(name: string): EnvironmentInput["backend"][] {
   return Object.values(ENVIRONMENTS).flatMap((other) => (other.name === name ? [] : [withDefaults(other).backend]));
 }
 
-/** By the name of each environment that came from a file: the path of it. */
+/** Maps the name of each environment that was loaded from a file to that file's path. */
 const files = new Map<string, string>();
-/** By the name of each environment that was loaded: what selected it. */
+/** Maps the name of each loaded environment to the GVFX_ENV value that selected it. */
 const selectors = new Map<string, string>();
 
-/** What GVFX_ENV says when it means the environment of this name. */
+/** Returns the GVFX_ENV value that selects the named environment. */
 export function selectorOf(name: string): string {
   return selectors.get(name) ?? name;
 }
 
-/** The file that an environment is written in. */
+/** Returns the path of the file that defines the named environment. */
 export function fileOf(name: string): string {
   return files.get(name) ?? `environments/${name}.ts`;
 }
 
 /**
- * The environment that is meant, validated, and with nothing that belongs to another one.
- * @param selector what GVFX_ENV says: a name, or the path of a file
- * @throws ProblemError when there is none
- * @throws EnvironmentError when it has errors
- * @throws SourceError when its file cannot be run
+ * Loads and validates the selected environment, and checks that it shares no state or files with another one.
+ * @param selector the value of GVFX_ENV: a name or a file path
+ * @throws ProblemError if the environment does not exist
+ * @throws EnvironmentError if it is invalid
+ * @throws SourceError if its file cannot be run
  */
 export function loadEnvironment(selector: string = DEFAULT_ENVIRONMENT): Environment {
   mustBeRoot();
@@ -80,12 +84,18 @@ export function loadEnvironment(selector: string = DEFAULT_ENVIRONMENT): Environ
   return isPath(selector) ? fromFile(selector) : registered(selector);
 }
 
-/** The file that `gvfx init` writes. Where it exists in the working folder, the name selects it. */
+/**
+ * Returns the name of the environment file that `gvfx init` writes. If that file exists in the working directory,
+ * `GVFX_ENV=<name>` selects it.
+ */
 export function localFileOf(name: string): string {
   return `gvfx.${name}.ts`;
 }
 
-/** @throws ProblemError when a local file of this name would hide an environment that is more than a shipped example */
+/**
+ * Checks that `gvfx.<name>.ts` would not shadow a registered environment, other than an unedited example.
+ * @throws ProblemError if it would
+ */
 export function requireFreeName(name: string): void {
   const known = { ...ENVIRONMENTS, ...VARIANTS };
   if (!Object.hasOwn(known, name) || isShippedExample(name, known[name])) return;
@@ -99,7 +109,10 @@ export function requireFreeName(name: string): void {
   );
 }
 
-/** Validates the content of a local file, which need not exist yet. @throws EnvironmentError */
+/**
+ * Validates the content of `gvfx.<name>.ts`. The file need not exist yet.
+ * @throws EnvironmentError
+ */
 export function checkLocalFile(name: string, content: unknown): Environment {
   const file = localFileOf(name);
   const environment = parseEnvironment(file, content);
@@ -167,9 +180,13 @@ function fromFile(path: string): Environment {
   return environment;
 }
 
-/** @param names of registered environments that are others */
+/**
+ * Throws if an environment shares its name, state or key files with another environment.
+ * @param names the other registered environments
+ */
 function mustShareNothing(own: Holder, names: readonly string[]): void {
-  // In a folder of one's own, the environments of the package are examples. One with errors has nothing: it is refused itself.
+  // Outside a checkout, the package's environments are only examples, and are skipped. So are invalid environments,
+  // which cannot be loaded.
   const others = (IN_CHECKOUT ? names : []).flatMap((name) => {
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
     return data ? [holder(name, data)] : [];

@@ -1,12 +1,18 @@
-/** Where an environment's synthesized stacks are, with Terraform's initialization beside each: no two environments share it. */
+/**
+ * Output folders for the synthesized stacks and their Terraform working directories. Each environment has its own
+ * folder.
+ */
 
-/** Where cdktf looks for stacks. The states' paths are relative to a stack's folder: every output folder lies beside this one. */
+/**
+ * cdktf's default output folder. Other environments' output folders are its siblings, because state paths are relative
+ * to a stack's folder.
+ */
 export const CDKTF_FOLDER = "cdktf.out";
 
-/** The environment that is meant when none is named. */
+/** The environment that is used when GVFX_ENV is not set. */
 export const DEFAULT_ENVIRONMENT = "production";
 
-/** @param environment its name */
+/** Returns the folder into which the named environment's stacks are synthesized. */
 export function outputFolder(environment: string): string {
   return environment === DEFAULT_ENVIRONMENT ? CDKTF_FOLDER : `${CDKTF_FOLDER}.${environment}`;
 }

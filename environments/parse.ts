@@ -1,11 +1,11 @@
-/** From what an environment file says to a typed environment, or to all of its errors at once. */
+/** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { crossFindings, type Finding } from "./schema/cross-checks";
 import { formatPath, valueAt, type Path } from "./schema/paths";
 import { withDefaults } from "./with-defaults";
 
-/** All errors of an environment; the message lists each with its path, what is wrong and an example. */
+/** All validation errors of an environment. The message lists each with its path, the problem and an example. */
 export class EnvironmentError extends Error {
   constructor(
     readonly environment: string,
@@ -25,15 +25,15 @@ export class EnvironmentError extends Error {
 
 /**
  * Applies the defaults to an environment, and validates it.
- * @param name of the environment, for messages
+ * @param name the environment's name, for messages
  * @throws EnvironmentError with every error found
  */
 export function parseEnvironment(name: string, file: unknown): Environment {
   const input = withDefaults(file as EnvironmentFile);
-  // Compiling a parser for each object costs more than it saves in so few parses.
+  // Disable zod's JIT: for so few parses, compiling a parser for each object costs more than it saves.
   const result = environmentSchema.safeParse(input, { jitless: true });
   const issues = result.error?.issues ?? [];
-  // A default is wrong only when the field that it derives from is: report that field alone.
+  // A default can be invalid only if the field that it derives from is invalid, so report only that field.
   const own = issues.filter(({ path }) => valueAt(file, path) !== undefined || valueAt(input, path) === undefined);
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => findingsOf(issue, input));
   const unsound = new Set<string>();
@@ -43,7 +43,7 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   throw new EnvironmentError(name, findings);
 }
 
-/** Parses each section by itself; those that fail join `unsound`. */
+/** Parses each section separately and returns the valid ones. Adds the names of the others to `invalidSections`. */
 function soundSections(input: unknown, unsound: Set<string>): Partial<Environment> {
   const sections: [string, unknown][] = [];
   for (const [section, schema] of Object.entries(environmentSchema.shape)) {
@@ -83,7 +83,7 @@ function exampleAt(path: Path, input: unknown): unknown {
   return own ?? (schema ? exampleOf(schema) : undefined);
 }
 
-/** An example for a whole section: those of its fields. */
+/** Returns an example value for a schema. An object's example is assembled from those of its fields. */
 function exampleOf(schema: z.ZodType): unknown {
   const own = (schema.meta() as { example?: unknown } | undefined)?.example;
   if (own !== undefined) return own;

@@ -1,11 +1,14 @@
-/** Where the platform's sources are, and whether one works in them: a checkout, or a package that a folder of one's own has installed. */
+/** Locates the platform's sources, and detects whether gvfx runs in a checkout or as an installed package. */
 import { existsSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
-/** Root of the sources. A bundle runs as if it lay in their dist/bundle, tests run from here. */
+/**
+ * Root directory of the platform's sources. Found by searching upward, because `__dirname` is dist/bundle in a bundle
+ * and environments/ in tests.
+ */
 export const SOURCES = sourcesAbove(__dirname);
 
-/** Whether the process began in the checkout itself; npm scripts do. */
+/** Whether the process started inside the checkout, as npm scripts do. */
 export const IN_CHECKOUT = relative(SOURCES, process.cwd()).split("/")[0] !== "..";
 
 function sourcesAbove(folder: string): string {
@@ -15,7 +18,10 @@ function sourcesAbove(folder: string): string {
   return sourcesAbove(dirname(folder));
 }
 
-/** States and journals are in the checkout's root: from a folder inside it, none would be found, and all be made anew. */
+/**
+ * Throws if the working directory is a subdirectory of the checkout. State and journals are in the checkout's root;
+ * from a subdirectory they would not be found, and everything would be recreated.
+ */
 export function mustBeRoot(): void {
   const here = relative(SOURCES, process.cwd());
   if (here !== "" && !here.startsWith(".."))

@@ -1,4 +1,4 @@
-/** Every decision that an operator makes, as one validated value. */
+/** Schema of an environment, which holds every setting that an operator controls. */
 import * as z from "zod";
 import {
   appNodeSchema,
@@ -61,7 +61,7 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /** If omitted, the dashboard can write only under the names that the platform gives it. */
+  /** Gateway settings. If omitted, only the dashboard's built-in origins may write. */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
@@ -94,11 +94,11 @@ export const environmentSchema = z.strictObject({
   lab: labSchema.optional(),
 });
 
-/** A validated environment: durations, sizes and ports are their own types. */
+/** A validated environment, with durations, sizes and ports parsed into Duration, Size and Port. */
 export type Environment = z.output<typeof environmentSchema>;
 /** An environment with every default written out: durations and sizes as text, ports as numbers. */
 export type EnvironmentInput = z.input<typeof environmentSchema>;
-/** What an environment file writes: an EnvironmentInput, less any field that has a default. */
+/** The content of an environment file: an EnvironmentInput in which fields with a default are optional. */
 export type EnvironmentFile = OptionalIn<EnvironmentInput, ReturnType<typeof defaultsFor>>;
 type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]
   ? OptionalIn<Item, Defaults extends readonly (infer Default)[] ? Default : unknown>[]
@@ -107,14 +107,17 @@ type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]
         [K in keyof T & keyof Defaults]?: OptionalIn<T[K], Defaults[K]>;
       }
     : T;
-/** The lab's section of an environment that has one. */
+/** The `lab` section of an environment. */
 export type Lab = NonNullable<Environment["lab"]>;
 export type AppNode = Environment["nodes"][number];
-/** The app node that does not hold the data: it has the backups, and what was measured. */
+/** Returns the app node that is not the data node. It stores the backups and the metrics. */
 export function nodeWithoutData({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode {
   return nodes.find(({ name }) => name !== dataPlane.node)!;
 }
-/** Whether the Consul agent on a node or the witness is the operator's own, which the platform uses and never changes. */
+/**
+ * Returns whether the named node or witness runs the operator's own Consul agent, which the platform uses but never
+ * changes.
+ */
 export function hasExistingConsul(env: Pick<Environment, "nodes" | "witness" | "consul">, name: string): boolean {
   const address = [...env.nodes, env.witness].find((node) => node.name === name)?.tailnetAddress;
   return env.consul.servers.some((server) => server === address) || Boolean(env.consul.existingAgents?.includes(name));

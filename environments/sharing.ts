@@ -1,21 +1,24 @@
-/** What each environment must have to itself: two that share it would overwrite each other's files or state. */
+/** Detects environments that share a name, state or key file, and would therefore overwrite each other's data. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { DEFAULT_ENVIRONMENT, outputFolder } from "./output";
 import type { Environment } from "./schema";
 import type { Finding } from "./schema/cross-checks";
 
-/** An environment beside others. */
+/** The names and paths that one environment must not share with any other. */
 export interface Holder {
   readonly name: string;
-  /** How an operator calls it: its registered name, or the path of its file. */
+  /** The environment's registered name or the path of its file, as shown in messages. */
   readonly label: string;
-  /** What it has to itself, by field. */
+  /** The values that must be unique to the environment, by field path. */
   readonly own: Readonly<Record<string, string | undefined>>;
 }
 
 const STATE = "a deploy could change or destroy the other environment's machines and data";
-/** By field: the harm when two environments share its value, and a value to write instead, by the environment's name. */
+/**
+ * For each field that must be unique: the consequence of sharing it, and a function that suggests a value from the
+ * environment's name.
+ */
 const FIELDS: Readonly<Record<string, readonly [why: string, instead: (name: string) => string]>> = {
   name: [`both would write to ${outputFolder("<name>")} and .gvfx/<name>`, (name) => `${name}-2`],
   "backend.folder": [STATE, (name) => `.gvfx/state/${name}`],
@@ -50,7 +53,7 @@ export function holder(label: string, { name, backend, nomad }: Environment): Ho
   };
 }
 
-/** One result for each file, even if its path is written in several ways. */
+/** Returns a canonical absolute path with symbolic links resolved, even if the file does not exist yet. */
 function real(path: string): string {
   const whole = resolve(path);
   return existsSync(whole) || whole === dirname(whole)
@@ -58,15 +61,17 @@ function real(path: string): string {
     : join(real(dirname(whole)), basename(whole));
 }
 
-/** Everything that an environment shares with others and must not. */
+/** Returns a finding for each value that an environment shares with another but that must be unique. */
 export function sharedFindings(one: Holder, others: readonly Holder[]): Finding[] {
   return others.flatMap((other) =>
     Object.entries(FIELDS).flatMap(([path, [why, instead]]) => {
       const value = one.own[path];
       if (value === undefined || value !== other.own[path]) return [];
-      // As an operator would write it: the folders above the platform say nothing about whose it is.
+      // Show a relative path, as the operator would write it. The parent directories do not help to identify the
+      // environment.
       const shown = value.startsWith("/") ? relative("", value) : value;
-      // Production keeps its value. Of two others, the one whose name is in the value keeps it.
+      // Choose which environment should change. Production keeps its value; otherwise, the environment whose name is in
+      // the value keeps it.
       const changes =
         other.name === DEFAULT_ENVIRONMENT || (one.name !== DEFAULT_ENVIRONMENT && shown.includes(other.name))
           ? one
@@ -82,16 +87,22 @@ export function sharedFindings(one: Holder, others: readonly Holder[]): Finding[
   );
 }
 
-/** Beside an environment's journals: the file that described it when it was last used here. */
+/**
+ * Returns the path of an environment's usage record, which is stored with its journals and names the file that last
+ * defined it.
+ */
 const noteOf = (name: string): string => join(".gvfx", name, "environment.json");
 
-/** Environments outside the platform's list that were used here, each from its own file. One whose file is gone is left out. */
+/**
+ * Returns the file-based environments that were previously used in this directory, except those whose file no longer
+ * exists.
+ */
 export function usedBefore(): Holder[] {
   const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(noteOf).filter(existsSync) : [];
   return notes.map((note) => JSON.parse(readFileSync(note, "utf8")) as Holder).filter(({ label }) => existsSync(label));
 }
 
-/** Records for {@link usedBefore} that a file was used. */
+/** Records that an environment file was used, for {@link readUsedEnvironments}. */
 export function noteUse(used: Holder): void {
   const [note, text] = [noteOf(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {
@@ -99,6 +110,6 @@ export function noteUse(used: Holder): void {
     mkdirSync(dirname(note), { recursive: true });
     writeFileSync(note, text);
   } catch {
-    // Where nothing can be written, there is no output or state either that another environment could overwrite.
+    // A read-only directory cannot receive output or state either, so no other environment can overwrite them.
   }
 }

@@ -1,12 +1,12 @@
-/** Tells the examples that ship as production.ts and staging.ts from an operator's edits of them. */
+/** Detects whether production.ts and staging.ts are still the shipped examples, or were edited by the operator. */
 import { createHash } from "node:crypto";
 import { staging } from "./example";
 import type { EnvironmentFile } from "./schema";
 
-/** Of the values in production.ts. Change it only together with the shipped example. */
+/** Digest of the values in the shipped production.ts. Update it only together with that example. */
 const PRODUCTION_DIGEST = "9984b699008b1dd989d7f70b4a9c8c894a586547da9e2d7b731e27aa38b935bf";
 
-/** Comments and formatting do not count. */
+/** Returns the SHA-256 of an environment's values. Comments and formatting do not affect it. */
 export function digestOf(file: EnvironmentFile): string {
   return createHash("sha256").update(JSON.stringify(file)).digest("hex");
 }

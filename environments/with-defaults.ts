@@ -1,23 +1,28 @@
 /**
- * Completes an environment file with the defaults. A field whose absence has a meaning, such as `vault` or `memoryMax`, is
- * never added to a group that the file writes. A map, such as `tuning.worker`, is merged with its default by key.
+ * Completes an environment file with the defaults. A field whose absence is meaningful, such as `vault` or `memoryMax`,
+ * is never added to an object that the file sets. A map, such as `tuning.worker`, is merged with its default by key.
  */
 import * as z from "zod";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { defaultsFor } from "./schema/defaults";
 import { isGroup, valueAt } from "./schema/paths";
 
-/** Does not validate: what is wrong in `file` is wrong in the result. */
+/**
+ * Returns the file's content with the defaults applied. It does not validate, so invalid values pass through unchanged.
+ */
 export function withDefaults(file: EnvironmentFile): EnvironmentInput {
   return (isGroup(file) ? fill(environmentSchema, file, defaultsFor(file)) : file) as EnvironmentInput;
 }
 
-/** @param implicit whether the enclosing group is itself a default; its optional values then apply too */
+/**
+ * Recursively merges defaults into a given value, following the schema.
+ * @param implicit whether the file omits the enclosing object, in which case its optional fields get their defaults too
+ */
 function fill(schema: z.ZodType, given: unknown, defaults: unknown, implicit = false): unknown {
   if (defaults === undefined) return given;
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodPrefault) {
     if (given !== undefined) return fill(schema.unwrap() as z.ZodType, given, defaults);
-    // An optional group switches a feature on, so only the file does that.
+    // An optional object enables a feature, so it is never added by default.
     return implicit && !isGroup(defaults) ? defaults : undefined;
   }
   if (schema instanceof z.ZodDiscriminatedUnion) {

@@ -10,7 +10,9 @@ import { parseArgs } from "node:util";
 
 const here = dirname(fileURLToPath(import.meta.url));
 
-/** The images by name, and the bases of their stages that download packages: build argument and what it is by default. */
+/**
+ * The app's images by name. Each maps the build arguments for the base images of its download stages to their defaults.
+ */
 export const APP_IMAGES = {
   backend: { BUN_BUILD_IMAGE: "oven/bun:1-debian" },
   frontend: { BUN_BUILD_IMAGE: "oven/bun:1-debian", NODE_BUILD_IMAGE: "node:22-bookworm-slim" },
@@ -27,7 +29,10 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
   --ca-file <file>            CA certificates for package downloads behind a TLS-intercepting proxy
   --dry-run                   print the commands, one JSON list a line, and run none`;
 
-/** Build arguments that carry no secret into an image; every other NEXT_PUBLIC_* is refused. */
+/**
+ * NEXT_PUBLIC_* build arguments that this script sets itself, each with a hint at the option to use. All NEXT_PUBLIC_*
+ * are rejected in --build-arg.
+ */
 const MAY_BE_INLINED = {
   NEXT_PUBLIC_MARKET_GOLD_PAIRS: "the pairs come from --catalog",
   NEXT_PUBLIC_MARKET_CRYPTO_PAIRS: "the pairs come from --catalog",
@@ -35,9 +40,9 @@ const MAY_BE_INLINED = {
 };
 
 /**
- * The docker commands that build the images.
+ * Returns the docker commands that build the images.
  * @param {{ source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] }, apiBaseUrl?: string, platform?: string, prefix?: string, buildArgs?: Record<string, string> }} options
- * @throws Error that lists everything that is wrong with the options
+ * @throws Error that lists every invalid option
  */
 export function buildCommands({
   source,
@@ -71,7 +76,8 @@ export function buildCommands({
   ];
   if (errors.length > 0) throw new Error(`cannot build:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   const revision = revisionOf(source);
-  // What the builder dates itself: the image, and folders that it makes.
+  // The commit time becomes SOURCE_DATE_EPOCH, the builder's timestamp for the image and the directories that it
+  // creates.
   const committed = commitTimeOf(source);
   return only.map((name) => {
     const dockerfile = join(here, name, "Dockerfile");
@@ -124,7 +130,7 @@ function catalogErrors(catalog) {
     );
 }
 
-/** The commit of a checkout; with -dirty when files differ from it; "unknown" outside git. */
+/** Returns a checkout's commit id, with "-dirty" if it has uncommitted changes, or "unknown" outside git. */
 function revisionOf(source) {
   const git = (...args) => spawnSync("git", ["-C", source, ...args], { encoding: "utf8" });
   const head = git("rev-parse", "HEAD");
@@ -132,13 +138,16 @@ function revisionOf(source) {
   return head.stdout.trim() + (git("status", "--porcelain").stdout.trim() ? "-dirty" : "");
 }
 
-/** Seconds since 1970 of a checkout's commit; undefined outside git. */
+/** Returns a checkout's commit time in Unix seconds, or undefined outside git. */
 function commitTimeOf(source) {
   const { status, stdout } = spawnSync("git", ["-C", source, "log", "-1", "--format=%ct"], { encoding: "utf8" });
   return status === 0 ? stdout.trim() : undefined;
 }
 
-/** Bases that trust more authorities, by build argument. Only build stages start from them: what runs trusts what its own base does. */
+/**
+ * Builds base images that trust the CAs in `caFile`, and returns their tags by build argument. Only build stages use
+ * them, so the final images do not trust these CAs.
+ */
 async function trustingBases(names, caFile, { buildArgs = {}, platform }, report) {
   const bases = {};
   for (const [argument, standard] of names.flatMap((name) => Object.entries(APP_IMAGES[name]))) {
@@ -167,7 +176,7 @@ async function trustingBases(names, caFile, { buildArgs = {}, platform }, report
  */
 export async function buildAppImages({ caFile, report = () => undefined, ...options }) {
   const only = options.only ?? Object.keys(APP_IMAGES);
-  // Wrong options are told before anything is built.
+  // Validate the options before building anything.
   buildCommands(options);
   const bases = caFile ? await trustingBases(only, caFile, options, report) : {};
   const built = [];

@@ -1,6 +1,5 @@
 "use strict";
-// Runs a TypeScript entry as one bundled file that is never stale: the bundle is
-// used only while the content of everything that went into it is unchanged.
+// Runs a TypeScript entry point as a single cached bundle, which is rebuilt whenever any of its inputs changes.
 const { createHash } = require("node:crypto");
 const {
   existsSync,
@@ -18,7 +17,7 @@ const { compiled, evaluated, wrapped } = require("../environments/compile.cjs");
 const root = resolve(__dirname, "..");
 const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 
-/** Folders and files whose content decides what a bundle contains; new files in them count too. */
+/** Folders and files that a bundle depends on. Adding a file to one of the folders also invalidates the bundle. */
 const SOURCES = [
   "main.ts",
   "synth.ts",
@@ -37,7 +36,7 @@ const SOURCES = [
 /** Synth imports only the lowest layers of scripts/, so it need not check the hundreds of files above them. */
 const SYNTH_SCRIPTS = ["scripts/bundle.cjs", "scripts/command", "scripts/systems"];
 
-/** Paths of an entry's source files, below the root. */
+/** Returns the paths of an entry point's source files, relative to the repository root. */
 function sourceFiles(entry) {
   const files = [];
   const walk = (path) => {
@@ -58,7 +57,7 @@ function sourceFiles(entry) {
   return files.filter((path) => !/^runtime\/[^/]+\.mjs$/.test(path));
 }
 
-/** Hash of every source file's path and content. */
+/** Returns a hash of the path and content of every source file. */
 function sourcesHash(files) {
   const hash = createHash("sha256").update(process.version);
   for (const path of files)
@@ -70,8 +69,8 @@ function sourcesHash(files) {
 }
 
 /**
- * Hash of files' sizes and times of change, which no program sets: a fifth of the time that it takes to read them.
- * npm writes the packages' files, so of those this is all that is looked at.
+ * Returns a hash of the files' sizes, inodes and timestamps, including ctime, which programs cannot set. This takes a
+ * fifth of the time needed to read the files. It is the only check for the files that npm installs.
  */
 function stampsHash(paths) {
   const hash = createHash("sha256").update(process.version);
@@ -85,7 +84,10 @@ function stampsHash(paths) {
 const FOLDER = join(root, "dist", "bundle");
 const nameOf = (entry) => entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
 
-/** @param sourcemap "external" for a map beside the text, which stays the same */
+/**
+ * Bundles an entry point in memory.
+ * @param sourcemap "external" also generates a source map, without changing the bundle's text
+ */
 const build = (entry, sourcemap) =>
   compiled({
     entryPoints: [join(root, entry)],
@@ -99,16 +101,16 @@ const build = (entry, sourcemap) =>
   });
 
 /**
- * A bundle of `entry` that matches the sources as they are now: its path, its text, the text's hash and the sources'.
- * Where no file has been written since it was last found to match, it does; else contents decide.
- * @param {string} entry path below the repository's root, for example "main.ts"
- * @throws SourceError when the sources cannot be bundled
+ * Returns an up-to-date bundle of `entry`: its path, its text, and the hashes of the text and of the sources. The
+ * cached bundle is reused if the sources' metadata or, failing that, their content is unchanged.
+ * @param {string} entry path relative to the repository root, for example "main.ts"
+ * @throws SourceError if the sources cannot be bundled
  */
 function freshBundle(entry) {
   const file = join(FOLDER, `${nameOf(entry)}.cjs`);
   const recordFile = join(FOLDER, `${nameOf(entry)}.json`);
   const files = sourceFiles(entry);
-  // Before anything is read: what is written meanwhile is seen the next time.
+  // Hash the metadata before reading any file, so that the next run detects a concurrent edit.
   const sourceStamps = stampsHash(files);
   const written = (record) => keep(recordFile, JSON.stringify({ ...record, sourceStamps }));
   if (existsSync(file) && existsSync(recordFile)) {
@@ -124,7 +126,7 @@ function freshBundle(entry) {
   }
   const sources = sourcesHash(files);
   const { metafile, outputFiles } = build(entry);
-  // Every input that is not among the sources is tracked by its stamp.
+  // Inputs outside the source list, such as npm packages, are tracked only by their file metadata.
   const packageFiles = Object.keys(metafile.inputs)
     .filter((path) => !files.includes(path))
     .sort();
@@ -135,7 +137,10 @@ function freshBundle(entry) {
   return { file, text, hash, sources };
 }
 
-/** Written aside and renamed: two runs at once must not read half a file. Where nothing can be written, it is made again the next time. */
+/**
+ * Writes a cache file atomically, so that a concurrent run never reads a partial file. Write errors are ignored: the
+ * next run regenerates the content.
+ */
 function keep(path, content) {
   const aside = `${path}.${process.pid}`;
   try {
@@ -147,7 +152,10 @@ function keep(path, content) {
   }
 }
 
-/** npm runs a script in the package's root: a path in GVFX_ENV is meant from where it was typed. */
+/**
+ * Resolves a path in GVFX_ENV against the directory where the command was typed, because npm runs scripts in the
+ * package root.
+ */
 function takePathAsTyped() {
   const { GVFX_ENV: selector, INIT_CWD: typedIn, npm_package_json: manifest } = process.env;
   if (
@@ -160,16 +168,16 @@ function takePathAsTyped() {
 }
 
 /**
- * Runs an entry in this process, with V8's code cache: compiling the bundle is a
- * third of a run otherwise. V8 tells sources apart by length alone, so the cache
- * carries the bundle's hash in its name. Node's version too: V8 accepts the cache
- * of another minor release, and then crashes.
+ * Runs an entry point in this process with V8's code cache, without which compiling the bundle takes a third of a run.
+ * V8 distinguishes sources only by length, so the cache's name depends on the bundle's hash. It also depends on Node's
+ * version, because V8 accepts a cache from another minor release and then crashes.
  */
 function run(entry) {
   takePathAsTyped();
   try {
     const { file, text, hash, sources } = freshBundle(entry);
-    // Whoever keeps what follows from the sources alone can tell whether they are the same. Programs of runtime/ are in no bundle, and packages among no sources.
+    // GVFX_BUNDLE is a cache key for anything derived from the sources. It needs both hashes: the bundle excludes the
+    // programs in runtime/, and the sources exclude npm packages.
     process.env.GVFX_BUNDLE = `${hash} ${sources}`;
     const cacheFile = file.replace(/\.cjs$/, `.${sha256(`${hash} ${process.version}`).slice(0, 16)}.cache`);
     const cachedData = existsSync(cacheFile) ? readFileSync(cacheFile) : undefined;

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The operator's command line. `npm run gvfx -- --help` lists what it does.
+// Launcher of the gvfx CLI. `npm run gvfx -- --help` lists its commands.
 import { createRequire } from "node:module";
 
-// Not imported: Node would first parse the file for the names that it exports.
+// Use `require`: with `import`, Node would first parse bundle.cjs to find its export names.
 createRequire(import.meta.url)("./bundle.cjs").run("scripts/gvfx.ts");

@@ -1,4 +1,4 @@
-/** The operator's command line. Environment variables are read here and in the commands' entries only. */
+/** Entry point of the gvfx CLI. Environment variables are read only here and in each command's entry point. */
 import { loadEnvironment } from "../environments/load";
 import { runToCompletion } from "./command/exit";
 import { tolerateClosedOutput } from "./command/interrupt";

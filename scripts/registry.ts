@@ -32,7 +32,7 @@ import { secretsCommand } from "./keys/secrets/command";
 import { tradingCommand } from "./trading/command";
 import { migration } from "./migration/extension";
 
-/** A feature that can be removed as a whole. */
+/** An optional feature that adds commands and documentation pages, and can be removed as a unit. */
 interface Extension {
   readonly commands: (environment: () => Environment) => Command[];
   readonly dataCommands: (environment: () => Environment) => readonly Command[];

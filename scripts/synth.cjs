@@ -1,3 +1,4 @@
 "use strict";
-// What cdktf.json's "app" runs: synthesizes all stacks to CDKTF_OUTDIR (cdktf.out). CommonJS, which Node starts sooner.
+// The "app" command in cdktf.json. Synthesizes all stacks to CDKTF_OUTDIR (cdktf.out). It is CommonJS, which Node
+// starts faster.
 require("./bundle.cjs").run("main.ts");

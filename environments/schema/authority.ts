@@ -1,11 +1,11 @@
-/** The authority of a server's certificate, as an environment names it. */
+/** Schema of the CA certificate that verifies a server. */
 import * as z from "zod";
 import { nonEmpty, withExample } from "./fields";
 
-/** It goes into a job: a container cannot read the node's file. */
+/** A CA certificate to embed in a job, because a container cannot read the node's CA file. */
 export const authoritySchema = withExample(
   z.union([
-    /** The certificate itself; it is public. */
+    /** The public certificate as PEM text. */
     z.strictObject({
       pem: z
         .string()
@@ -14,7 +14,10 @@ export const authoritySchema = withExample(
           "must be one PEM certificate with a trailing newline",
         ),
     }),
-    /** Of a lab, whose authority is made after its environment was written. While the file is not there, no server is asked. */
+    /**
+     * Path of the certificate, for a lab, whose CA is generated after its environment is defined. No server is
+     * contacted until the file exists.
+     */
     z.strictObject({ file: nonEmpty(".gvfx/lab/ca/lab.pem") }),
   ]),
   { pem: "-----BEGIN CERTIFICATE-----\nMIIB…\n-----END CERTIFICATE-----\n" },

@@ -1,20 +1,23 @@
-/** What the settings of a backup have to do with each other, and with the rest of the environment. */
+/** Validates the backup settings against each other and against the rest of the environment. */
 import { STREAM_REPORT_SECONDS } from "../../contracts/backup-stream";
 import { cronEvery } from "../../contracts/schedule";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** Shorter, and one backup is not done when the next begins. */
+/** With a shorter interval, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
-/** For the run that makes good what the one before it failed at: what follows its copy may last as long as an interval. */
+/** Time allowed for the run that follows a failed run. The steps after its copy may take as long as one interval. */
 const RUN = Duration.minutes(10);
-/** What a loss of the data node may cost at most while there is no stream: an interval, and what of a run is before its copy is stored. */
+/**
+ * RPO for losing the data node while no stream is running. It must cover one interval plus the time that a run needs to
+ * store its copy.
+ */
 const MOST_LOST = Duration.minutes(15);
 const STORED_AFTER = Duration.minutes(5);
 /** Two WAL segments: with less, every switch to a new segment could break the chain. */
 const SMALLEST_SLOT_WAL = Size.mebibytes(32);
-/** The stream's status may be one report old, and one report may fail. */
+/** Lower limit for `maxLag`. The stream's status may be one report old, and one more report may fail. */
 const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
 const AT = "dataPlane.backup";

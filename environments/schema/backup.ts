@@ -1,4 +1,4 @@
-/** Backups of the data plane: how often, how long they are kept, where else they go, and what makes them late. */
+/** Schema of the data plane's backups: schedule, retention, off-site copy and alert thresholds. */
 import * as z from "zod";
 import { parseS3Repository } from "../../contracts/s3-repository";
 import { authoritySchema } from "./authority";
@@ -17,10 +17,7 @@ export const backupSchema = z.strictObject({
    * both app nodes is this plus one run (docs/guides/backup.md).
    */
   interval: duration("10m"),
-  /**
-   * Alerts when the newest backup is older. At least twice `interval` plus 10m, so that one failed run does
-   * not alert.
-   */
+  /** Backup age that triggers an alert. At least twice `interval` plus 10m, so that one failed run does not alert. */
   lateAfter: duration("30m"),
   /** Time between base backups. A restore replays up to this much WAL. */
   baseEvery: duration("24h"),
@@ -31,7 +28,7 @@ export const backupSchema = z.strictObject({
    * base backup is taken.
    */
   maxSlotWal: size("4GiB"),
-  /** Alerts when the newest recovery point of the continuous backup is older. */
+  /** Age of the continuous backup's newest recovery point that triggers an alert. */
   maxLag: duration("2m"),
   /** Base backups without a WAL stream to keep. Must cover a day at one per `interval`. */
   keepLast: count(144),

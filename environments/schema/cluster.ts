@@ -18,7 +18,7 @@ import {
   withExample,
 } from "./fields";
 
-/** A program that nodes run, at an exact version. */
+/** Returns the schema of a program that is installed on the nodes at an exact version. */
 const program = (name: string, version: string) =>
   z.strictObject({
     /** Exact version to install. */
@@ -130,8 +130,8 @@ export const nomadSchema = z.strictObject({
   /** Configuration directory of the agents. */
   configDir: nonEmpty("/etc/nomad.d"),
   /**
-   * A node is marked down one to two of these, plus `heartbeatGrace`, after its last heartbeat. Constrained by
-   * the lease timings (docs/design/worker.md).
+   * Minimum heartbeat TTL. A node is marked down after one to two TTLs plus `heartbeatGrace`. Constrained by the lease
+   * timings (docs/design/worker.md).
    */
   minHeartbeatTtl: duration("5s"),
   /** Added to the heartbeat TTL before a node is marked down. */
@@ -201,13 +201,16 @@ export const consulSchema = z.strictObject({
   autoEncrypt: z.boolean().optional(),
   /** Configuration directory of the agents that foundation installs. */
   configDir: nonEmpty("/etc/consul.d"),
-  /** Data directory of those agents. */
+  /** Data directory of the installed agents. */
   dataDir: nonEmpty("/var/lib/consul"),
   /** Upstream DNS servers for names outside `domain`. */
   recursors: z.array(withExample(z.ipv4(), "100.100.100.100")).min(1),
 });
 
-/** Without a trailing slash: Vault redirects a path with two. */
+/**
+ * Returns the schema of a Vault URL. It strips trailing slashes, because Vault redirects a path that contains a double
+ * slash.
+ */
 const vaultUrl = (example: string): z.ZodURL =>
   withExample(
     url(example).overwrite((text) => text.replace(/\/+$/, "")),

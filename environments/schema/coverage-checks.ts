@@ -1,8 +1,10 @@
-/** What must hold between the times of `coverage`. */
+/** Validates the durations in `coverage` against each other. */
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** A window that is not longer than the silence allowed in it proves nothing: an empty table would pass. */
+/**
+ * Reports each feed whose checked window is not longer than its allowed gap, because an empty table would then pass.
+ */
 export function coverageFindings({
   coverage: { history, live, maxSilence },
 }: Pick<Environment, "coverage">): Finding[] {

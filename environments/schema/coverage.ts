@@ -1,9 +1,9 @@
-/** What market data must be there before anybody trades by it: `gvfx data coverage` judges by these. */
+/** Schema of the market data that must be present before trading. `gvfx data coverage` checks these requirements. */
 import * as z from "zod";
 import { FEED_NAMES, FEED_RECORDS, type Feed } from "../../contracts/markets";
 import { duration, withExample } from "./fields";
 
-/** An interval of candles as the app and the exchange write it. */
+/** Returns the schema of a candle interval in the notation of the app and the exchange, such as "1m". */
 const interval = (example: string) =>
   withExample(
     z.string().regex(/^[1-9]\d?[mhdwM]$/, 'must be a candle interval: a number and m, h, d, w or M, for example "1m"'),
@@ -27,7 +27,7 @@ export const coverageSchema = z.strictObject({
       .refine((all) => new Set(all).size === all.length, "names an interval twice"),
     ["1m", "1h"],
   ),
-  /** Window checked for the other feeds, which cannot be backfilled. The worker must have run during it. */
+  /** Window checked for feeds that cannot be backfilled. The worker must have run during it. */
   live: duration("15m"),
   /** Longest allowed gap in `<key>`, including the time since its last row. */
   maxSilence: z.strictObject(silence),

@@ -1,6 +1,6 @@
 /**
- * Rules that tie sections of an environment together. Each names the sections it
- * needs, so an error in one section does not hide those of the others.
+ * Validation rules that span several sections of an environment. Each rule lists the sections that it needs, so an
+ * error in one section does not hide errors in the others.
  */
 import { catalogErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
@@ -27,7 +27,10 @@ interface CrossCheck {
   check(env: Environment): Finding[];
 }
 
-/** Connections that Postgres must admit at once; a canary deployment of the API runs both versions. */
+/**
+ * Returns the number of concurrent connections that Postgres must allow. The API counts twice, because a canary
+ * deployment runs both versions.
+ */
 export function requiredConnections(env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics">): {
   readonly total: number;
   readonly parts: Readonly<Record<string, number>>;
@@ -45,7 +48,7 @@ export function requiredConnections(env: Pick<Environment, "dataPlane" | "replic
   return { total: Object.values(parts).reduce((sum, n) => sum + n, 0), parts };
 }
 
-/** Ten seconds of health, and twenty to start. */
+/** An allocation needs 20 s to start, and must then stay healthy for 10 s. */
 const SHORTEST_HEALTHY_DEADLINE = Duration.seconds(30);
 
 const CHECKS: readonly CrossCheck[] = [
@@ -442,7 +445,7 @@ const CHECKS: readonly CrossCheck[] = [
   },
 ];
 
-/** Findings of every check whose sections are sound. */
+/** Runs every cross-check whose required sections are valid, and returns the findings. */
 export function crossFindings(env: Partial<Environment>, unsound: ReadonlySet<string>): Finding[] {
   return CHECKS.filter(({ needs }) => needs.every((section) => !unsound.has(section))).flatMap(({ check }) =>
     check(env as Environment),

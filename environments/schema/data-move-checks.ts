@@ -1,9 +1,12 @@
-/** What a data move's settings need of the rest of the environment. */
+/** Validates the data move's settings against the rest of the environment. */
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** A worker below its lease needs its grace, a kill and two requests before it is gone (docs/guides/legacy-lease.md says 27 s of 20). */
+/**
+ * Time that a worker under the lease needs after its grace period, for the kill and two Consul requests. With a 20 s
+ * grace period, a stop takes up to 27 s (docs/guides/legacy-lease.md).
+ */
 const AFTER_GRACE = Duration.seconds(7);
 
 export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "dataMove" | "lease" | "lab">): Finding[] {

@@ -1,8 +1,10 @@
-/** How the data moves from legacy's Convex to the platform's, on its own and before any process does. */
+/**
+ * Schema of the data move from legacy's Convex to the platform's. The data moves separately, before any process does.
+ */
 import * as z from "zod";
 import { duration, label, nonEmpty, portNumber, size, url, withExample } from "./fields";
 
-/** In the checkout, so nothing outside it is ever rewritten. */
+/** Returns the schema of a path that must stay inside the checkout, so that no file outside it is ever rewritten. */
 const inCheckout = (example: string) =>
   withExample(
     z.string().regex(/^(?!\/)(?!.*(^|\/)\.\.(\/|$)).+$/, "must be a path inside the checkout, without .."),
@@ -27,7 +29,7 @@ export const dataMoveSchema = z.strictObject({
           "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
         ),
       }),
-      /** Of this repository: for a lab, whose Convex runs nobody's code. */
+      /** A folder in this repository. Only for a lab, whose Convex double does not run the app's functions. */
       z.strictObject({
         from: z.literal("folder"),
         /** Directory in this repository. */
@@ -44,7 +46,7 @@ export const dataMoveSchema = z.strictObject({
   envFiles: withExample(z.array(inCheckout("backend/.env")).min(1), ["backend/.env", ".env.local"]),
   /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
   room: size("20GiB"),
-  /** Timeout for open orders to settle once the kill switch is on. Nothing is stopped until they have. */
+  /** Timeout for open orders to settle once the kill switch is on. Nothing is stopped before then. */
   ordersWithin: duration("10m"),
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
@@ -71,9 +73,9 @@ export const dataMoveSchema = z.strictObject({
        * moved.
        */
       host: nonEmpty("127.0.0.1"),
-      /** Port in that URL. */
+      /** Port in `TIMESCALE_URL`. */
       port: portNumber(5432),
-      /** Database in that URL. */
+      /** Database in `TIMESCALE_URL`. */
       database: nonEmpty("goldviewfx"),
       /** The app's `TIMESCALE_SCHEMA`. */
       schema: label("public"),

@@ -1,9 +1,12 @@
-/** What an environment file may leave out. Changing a value here changes every platform whose file leaves it out. */
+/**
+ * Defaults for the fields that an environment file may omit. Changing a value here affects every deployment that omits
+ * the field.
+ */
 import { CLUSTER_PORTS, DEFAULT_PORTS } from "../../contracts/services";
 import { LEGACY_PID_FILES, legacyCommands } from "./legacy-commands";
 import { formatPath, valueAt, type Path } from "./paths";
 
-/** Withheld from jobs on an app node. */
+/** Resources that an app node withholds from jobs. */
 export const DEFAULT_RESERVED = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
 
 export const RELEASES = "https://releases.hashicorp.com";
@@ -14,7 +17,7 @@ export function releaseUrl(program: string, version: string, architecture = "amd
   return `${site}/${program}/${version}/${program}_${version}_linux_${architecture}.zip`;
 }
 
-/** The app's three images below a registry, or below a namespace in it. */
+/** Returns the repositories of the app's three images. `prefix` is a registry host, optionally with a namespace. */
 export function appImages(prefix: string): Record<"backend" | "frontend" | "rlService", string> {
   return {
     backend: `${prefix}/tv-goldviewfx-backend`,
@@ -31,8 +34,10 @@ const trigger = (window: string, threshold: number, minimumSamples: number) => (
 });
 
 /**
- * The defaults for one file. Its inferred type decides which fields of an EnvironmentFile are optional.
- * @param file not validated yet. A missing field that a default derives from appears as `<its.path>`, as in the reference
+ * Returns the defaults for an environment file. The inferred return type determines which fields of EnvironmentFile are
+ * optional.
+ * @param file the unvalidated content. If a default derives from a missing field, it contains `<field.path>`, as in the
+ * reference page
  */
 export function defaultsFor(file: unknown) {
   const text = (path: Path, fallback = `<${formatPath(path)}>`): string => {
@@ -65,7 +70,7 @@ export function defaultsFor(file: unknown) {
     vultr: { enabled: false, reason: "the witness exists already", plan: "vc2-1c-2gb", os: "Debian 12 x64 (bookworm)" },
     tailnet: {
       enabled: true,
-      // Tailscale's API reads this as the tailnet of the credentials.
+      // In Tailscale's API, "-" means the tailnet that the credentials belong to.
       name: "-",
       tagPrefix,
       userGroup: `group:${tagPrefix}-users`,
@@ -149,13 +154,14 @@ export function defaultsFor(file: unknown) {
       crypto: ["ALGO-USDT", "BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT"],
     },
     coverage: {
-      // As far back as the app's own gap monitor looks (DATA_GAP_LOOKBACK_DAYS).
+      // Matches the lookback of the app's own gap monitor (DATA_GAP_LOOKBACK_DAYS).
       history: "30d",
-      // All that the app ingests while BINGX_MARKET_DATA_INTERVALS is not set.
+      // The intervals that the app ingests when BINGX_MARKET_DATA_INTERVALS is not set.
       intervals: ["1m", "3m", "5m", "15m", "30m", "1h", "2h", "4h", "6h", "12h", "1d", "3d", "1w", "1M"],
-      // A cycle over all pairs and intervals takes minutes: fifteen hold several.
+      // An ingestion cycle over all pairs and intervals takes minutes, so 15 minutes cover several cycles.
       live: "15m",
-      // Two to three times what the app calls stale (60 s to 120 s), since a REST cycle may take longer. Funding settles every eight hours.
+      // Two to three times the app's staleness thresholds (60 s to 120 s), because a REST cycle may take longer.
+      // Funding settles every eight hours.
       maxSilence: {
         candles: "5m",
         orderbook: "2m",
@@ -229,7 +235,8 @@ export function defaultsFor(file: unknown) {
       room: "20GiB",
       ordersWithin: "10m",
       stopGrace: "40s",
-      // Longer than BINGX_MARKET_DATA_INTERVAL_MIN, 1 minute: an overlooked worker begins a run within it.
+      // Longer than BINGX_MARKET_DATA_INTERVAL_MIN (1 minute), so that a worker that was not stopped begins a run and
+      // is detected.
       quietFor: "75s",
       // BINGX_MARKET_DATA_INTERVAL_MIN is 1, and a run over nine pairs takes up to two minutes.
       writesWithin: "5m",

@@ -1,4 +1,4 @@
-/** How the platform leaves for the exchange, which knows an API key by addresses. */
+/** Schema of the egress to the exchange, which restricts an API key to allowlisted addresses. */
 import * as z from "zod";
 import { tailnetAddress, url, withExample } from "./fields";
 
@@ -14,8 +14,8 @@ export const egressSchema = z.strictObject({
   /** Public addresses on the exchange API key's allowlist. No worker runs behind any other. */
   addresses: z.array(withExample(z.ipv4(), "198.51.100.7")).min(1),
   /**
-   * URLs that return the caller's public address, queried six times a minute. An unlisted address counts only
-   * if more of them report one than a listed address.
+   * URLs that return the caller's public address, queried six times a minute. The check fails only if more of them
+   * report an unlisted address than a listed one.
    */
   askedAt: z.array(url("https://api.ipify.org")).min(1),
 });

@@ -1,7 +1,4 @@
-/**
- * Building blocks of the environment schema. Each field carries an example, which
- * an error message shows beside what is wrong.
- */
+/** Building blocks of the environment schema. Each field has an example value, which is shown in its error messages. */
 import * as z from "zod";
 import { Duration, port, Size } from "../../contracts/units";
 
@@ -41,7 +38,10 @@ export const portNumber = (example: number) =>
 
 export const count = (example: number) => withExample(z.number().int().positive(), example);
 
-/** Lower-case DNS label, RFC 1123: what Nomad, Consul, Vault and HCP Terraform all accept as a name. */
+/**
+ * Returns the schema of a lower-case DNS label (RFC 1123), which Nomad, Consul, Vault and HCP Terraform all accept as a
+ * name.
+ */
 export const label = (example: string) =>
   withExample(
     z
@@ -53,7 +53,10 @@ export const label = (example: string) =>
     example,
   );
 
-/** The name of a node or a Nomad region, which the operator's cluster may have already. It is used in DNS names and certificates. */
+/**
+ * Returns the schema of a node or Nomad region name. It allows names that an existing cluster may have, if they fit in
+ * DNS names and certificates.
+ */
 export const machineName = (example: string): z.ZodString =>
   withExample(
     z
@@ -65,11 +68,14 @@ export const machineName = (example: string): z.ZodString =>
     example,
   );
 
-/** Nomad refuses only "*" and NUL. The other characters would need escaping in Terraform or on the nodes. */
+/**
+ * Returns the schema of a Nomad datacenter name. Nomad rejects only "*" and NUL; the other excluded characters would
+ * need escaping in Terraform or on the nodes.
+ */
 export const nomadDatacenter = (example: string): z.ZodString =>
   withExample(z.string().regex(/^(?!.*[$%]\{)[^*"\\\p{Cc}]+$/u, 'must be a name without *, ", \\, ${ or %{'), example);
 
-/** Consul reads its datacenter in lower case, and so does this. */
+/** Returns the schema of a Consul datacenter name, which is converted to lower case, as Consul does. */
 export const consulDatacenter = (example: string): z.ZodString =>
   withExample(
     z
@@ -79,13 +85,16 @@ export const consulDatacenter = (example: string): z.ZodString =>
     example,
   );
 
-/** @param address IPv4, with or without a prefix length */
+/**
+ * Returns whether an address is in the tailnet range, 100.64.0.0/10.
+ * @param address IPv4, with or without a prefix length
+ */
 export function inTailnet(address: string): boolean {
   const [a, b] = address.split(".").map(Number);
   return a === 100 && b >= 64 && b <= 127;
 }
 
-/** IPv4 address inside 100.64.0.0/10, the range of every tailnet (RFC 6598). */
+/** Returns the schema of an IPv4 address in the tailnet range, 100.64.0.0/10 (RFC 6598). */
 export const tailnetAddress = (example: string) =>
   withExample(
     z
@@ -106,7 +115,10 @@ export const url = (example: string, protocol: RegExp = /^https?$/) =>
     example,
   );
 
-/** An address to which a secret is sent: over TLS, or to a tailnet address, on the way to which everything is encrypted. */
+/**
+ * Returns the schema of a URL that receives secrets. It must use HTTPS or a tailnet address, because tailnet traffic is
+ * encrypted.
+ */
 export const encryptedUrl = (example: string) =>
   withExample(
     z
@@ -118,7 +130,10 @@ export const encryptedUrl = (example: string) =>
     example,
   );
 
-/** An encrypted URL, or `{ secret }` for one that must stay out of the repository and of Terraform's state. */
+/**
+ * Returns the schema of an encrypted URL, or of `{ secret }` for a URL that must stay out of the repository and
+ * Terraform state.
+ */
 export const urlOrSecret = (example: string, secret: string): z.ZodType<UrlSource, UrlSource> =>
   withExample(
     z.union([encryptedUrl(example), z.strictObject({ secret: z.literal(secret) })], {

@@ -1,10 +1,10 @@
-/** The name of a host, as Terraform and certificates have it: with a port at most. */
+/** Schema of a host name with an optional port, without a scheme or path, as Terraform expects it. */
 import * as z from "zod";
 import { withExample } from "./fields";
 
 const HOST = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?$/i;
 
-/** What an address leaves when all but its host is taken away; undefined when that is no name either. */
+/** Extracts the host and port from a URL-like address. Returns undefined if the result is not a valid host name. */
 function hostIn(address: string): string | undefined {
   const host = address
     .trim()

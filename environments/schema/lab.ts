@@ -1,10 +1,10 @@
-/** The lab: machines that are containers on one network of one Docker engine. */
+/** Schema of the lab, whose machines are containers on a single Docker network. */
 import * as z from "zod";
 import { IMAGE_ROLES, METRICS_IMAGES, type ImageRole } from "../../contracts/images";
 import { byContainer } from "../../contracts/services";
 import { label, portNumber, tailnetAddress, withExample } from "./fields";
 
-/** The one name outside the tailnet that resolves in a lab. It leads to the exchange's double. */
+/** The only public host name that resolves in a lab. It points to the exchange double. */
 export const OUTSIDE_NAME = "outside.test";
 
 const image = (example: string) =>
@@ -101,7 +101,7 @@ export const labSchema = z.strictObject({
     z.strictObject({
       /** Machine name. */
       machine: label("server-1"),
-      /** Port on that machine. */
+      /** Port on the lab machine. */
       port: portNumber(4646),
       /** Port on 127.0.0.1. */
       on: portNumber(14_646),

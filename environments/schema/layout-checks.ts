@@ -1,4 +1,4 @@
-/** Rules for machines and clusters that existed before the platform. */
+/** Validates the settings for existing Consul agents and for an adopted Nomad cluster. */
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 

@@ -1,4 +1,4 @@
-/** Times of the worker's lease. environments/singleton says how they depend on each other. */
+/** Schema of the worker lease's timings. environments/singleton defines the constraints between them. */
 import * as z from "zod";
 import { authoritySchema } from "./authority";
 import { duration, nonEmpty } from "./fields";
@@ -14,9 +14,9 @@ export const leaseSchema = z.strictObject({
   requestTimeout: duration("3s"),
   /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfter: duration("8s"),
-  /** Time from that renewal until the worker and its children are killed. */
+  /** Time from the last renewal until the worker and its children are killed. */
   killAfter: duration("9s"),
-  /** Time from that renewal by which they must be confirmed dead. */
+  /** Time from the last renewal until the worker must be confirmed dead. */
   deadAfter: duration("10s"),
   /** Time for the worker to exit on a planned stop. */
   stopGrace: duration("20s"),
@@ -35,7 +35,7 @@ export const leaseSchema = z.strictObject({
     }),
     z.strictObject({
       enabled: z.literal(false),
-      /** Why it is disabled. */
+      /** Why the fallback is disabled. */
       reason: nonEmpty("the servers' API is closed to the nodes"),
     }),
   ]),

@@ -9,28 +9,31 @@ export const LEGACY_PID_FILES = {
   rlService: ".pids/rl-service.pid",
 };
 
-/** The login shell may be zsh or fish, and backend/.env is written for bash. */
+/** Joins lines into a `bash -c` command. The login shell may be zsh or fish, but backend/.env is written for bash. */
 const inBash = (...lines: readonly string[]): string => `bash -c ${quoted(lines.join("; "))}`;
 
-/** In place of nohup, which on macOS fails in a session that launchd did not set up. */
+/** Replaces nohup, which fails on macOS in a session that launchd did not set up. */
 const IGNORE_HANGUP = 'trap "" HUP';
 
-/** Exports one variable of an env file, where the file sets it. */
+/** Returns shell code that exports one variable from an env file, if the file sets it. */
 const exportFrom = (file: string, key: string): string =>
   `value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
 
-/** Once the app's script starts the worker under the lease (docs/guides/legacy-lease.md), so does every restart. */
+/**
+ * Shell code that starts the worker under the lease if the app's own start script does (docs/guides/legacy-lease.md).
+ */
 const KEEP_LEASE = `if grep -qs worker-lease.mjs ${DAEMONIZE}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
 
 /**
- * Starts one backend process unless it runs, with the pid file and log that the app's own script uses.
- * @param wrap lines that may set "$@" to a program that starts it
+ * Returns a command that starts a backend process unless it is already running. It uses the same PID file and log as
+ * the app's own script.
+ * @param wrap shell lines that may set "$@" to a wrapper program
  */
 const startBackend = (entry: string, pidFile: string, log: string, ...wrap: readonly string[]): string =>
   inBash(
     `if kill -0 "$(cat ${pidFile} 2>/dev/null)" 2>/dev/null; then exit 0; fi`,
     "command -v bun >/dev/null || { echo bun is not on the PATH of the login shell >&2; exit 1; }",
-    // Bun would read it too, but the gates see only the environment that a process starts with.
+    // Bun would load .env.local itself, but the gates can inspect only the variables that a process starts with.
     exportFrom(".env.local", "CONVEX_URL"),
     "if [ -f backend/.env ]; then set -a; . backend/.env; set +a; fi",
     "mkdir -p .pids",
@@ -53,7 +56,7 @@ export function legacyCommands(frontendPort: number): Record<CommandName | Proce
     startWorker: startBackend("backend/src/jobs/worker.ts", LEGACY_PID_FILES.worker, "backend-jobs.log", KEEP_LEASE),
     startApi: startBackend("backend/src/api/server.ts", LEGACY_PID_FILES.api, "backend-api.log"),
     startFrontend: inBash(
-      // The frontend's proxy adds it to each request to the API.
+      // The frontend's proxy adds API_TOKEN to each API request.
       exportFrom("backend/.env", "API_TOKEN"),
       "cd frontend || exit 1",
       // `next start` needs a build; a frontend without one was run by `next dev`.
@@ -61,7 +64,7 @@ export function legacyCommands(frontendPort: number): Record<CommandName | Proce
       IGNORE_HANGUP,
       `PORT=${frontendPort} bun run $script >>../frontend.log 2>&1 &`,
     ),
-    // A frontend that was started by hand has no pid file.
+    // Finds the frontend by its port, because a manually started frontend has no PID file.
     stopFrontend: inBash(
       "command -v lsof >/dev/null || { echo lsof is not installed >&2; exit 1; }",
       `for pid in $(${listeners}); do kill $pid; done`,

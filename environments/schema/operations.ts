@@ -1,4 +1,4 @@
-/** How it is operated: backend, alerts, legacy, cutover thresholds. */
+/** Schemas of the operational settings: Terraform backend, alerts, legacy host and cutover thresholds. */
 import * as z from "zod";
 import { sshSchema } from "./cluster";
 import {
@@ -107,7 +107,10 @@ export const legacySchema = z.strictObject({
   retired: z.boolean(),
 });
 
-/** A roll-back trigger: more than `threshold` in `window`, judged only with at least `minimumSamples`. */
+/**
+ * Returns the schema of a rollback trigger, which fails above `threshold` within `window`, given at least
+ * `minimumSamples`.
+ */
 const trigger = (threshold: number) =>
   z.strictObject({
     /** Sliding window over which the trigger is evaluated. */

@@ -1,4 +1,4 @@
-/** What runs: images, ports, resources, markets, tuning and the data plane. */
+/** Schemas of the workloads: images, ports, resources, markets, tuning and the data plane. */
 import * as z from "zod";
 import { METRICS_IMAGES } from "../../contracts/images";
 import { spelled } from "../../contracts/markets";
@@ -93,7 +93,7 @@ export const resourcesSchema = z.strictObject({
   ...byContainer(({ cpuMhz, memory }) => resources(cpuMhz, memory).prefault({ cpuMhz, memory })),
 });
 
-/** How a new version replaces the old one. */
+/** Settings for deploying a new version of a job. */
 export const rolloutSchema = z.strictObject({
   /**
    * Time for an allocation to become healthy, image pull included, before the deployment fails and reverts.

@@ -4,7 +4,10 @@ import { label, nonEmpty, url, withExample } from "./fields";
 
 const tag = (example: string): z.ZodString => withExample(z.string().regex(/^tag:[a-z0-9-]+$/), example);
 
-/** An email address, or the login of a GitHub or passkey account; headscale's users may have no domain. */
+/**
+ * Returns the schema of a tailnet login: an email address, or a GitHub or passkey account. A headscale login may have
+ * no domain.
+ */
 const user = (example: string): z.ZodString =>
   withExample(
     z
@@ -78,7 +81,7 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
   }),
   z.strictObject({
     enabled: z.literal(false),
-    /** Why it is disabled. */
+    /** Why the tailnet is not managed. */
     reason: nonEmpty("the lab's network is a container network in the same range"),
   }),
 ]);

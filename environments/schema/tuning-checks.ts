@@ -1,4 +1,4 @@
-/** What an environment gives the app's services by `tuning`: nothing with which they would not start, or run twice. */
+/** Validates `tuning`. Rejects variables that would keep a service from starting, or would run a scheduler twice. */
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { ENV_CONTRACT, entriesFor, FORBIDDEN_KEYS, valueError, WORKER_ONLY_KEYS } from "../../contracts/env";
 import { allPairs, hasPair } from "../../contracts/markets";
@@ -58,7 +58,7 @@ export function tuningErrors(service: AppService, key: string, value: string): s
   return valueError(entry, value);
 }
 
-/** The app learns of one of the pairs that it ingests. */
+/** Checks that the online learning pair is among the ingested pairs, as the app requires. */
 export function learningFindings({ markets, tuning }: Pick<Environment, "markets" | "tuning">): Finding[] {
   const ingested = markets.bingxOverride ?? allPairs(markets);
   return (["api", "worker"] as const).flatMap((section) => {
@@ -75,7 +75,7 @@ export function learningFindings({ markets, tuning }: Pick<Environment, "markets
   });
 }
 
-/** API and worker share one store. */
+/** Checks that the API and the worker are configured to use the same database. */
 export function storeFindings({ tuning: { api, worker } }: Pick<Environment, "tuning">): Finding[] {
   return Object.values(STORE_SWITCHES).flatMap((key) =>
     inPostgres(api, key) === inPostgres(worker, key)

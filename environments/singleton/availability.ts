@@ -1,4 +1,4 @@
-/** Why the worker is not away without need, and never for longer than promised. */
+/** Timing inequalities that prevent needless worker outages, and keep every outage within the guaranteed limit. */
 import {
   HEARTBEAT_TTL_SPREAD,
   KILL_AND_VERIFY,

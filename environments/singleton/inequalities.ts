@@ -1,7 +1,6 @@
 /**
- * Why the worker is one, and why it is never away for long, as inequalities between
- * the environment's values. Synth refuses an environment that breaks one or leaves
- * less than its margin; docs/design/worker.md is their table.
+ * Inequalities between an environment's timings, which guarantee a single worker and short outages. Synth rejects an
+ * environment that violates one or leaves less than its margin. docs/design/worker.md lists them.
  */
 import { Duration } from "../../contracts/units";
 import type { Finding } from "../schema/cross-checks";
@@ -14,12 +13,14 @@ export const INEQUALITIES: readonly Inequality[] = [
   ...AVAILABILITY.map((row) => ({ ...row, kind: "availability" as const })),
 ];
 
-/** By how much the right side exceeds the left, in milliseconds; negative when it does not. */
+/**
+ * Returns the amount by which the right side exceeds the left, in milliseconds. Negative if the inequality is violated.
+ */
 export function marginMs(inequality: Inequality, env: SingletonTimes): number {
   return inequality.right(env).milliseconds - inequality.left(env).milliseconds;
 }
 
-/** One finding for each inequality that does not hold with its margin. */
+/** Returns a finding for each inequality that is violated or has too small a margin. */
 export function singletonFindings(env: SingletonTimes): Finding[] {
   return INEQUALITIES.flatMap((inequality) => {
     const margin = marginMs(inequality, env);

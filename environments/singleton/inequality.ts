@@ -1,38 +1,43 @@
-/** What an inequality between the environment's times is. */
+/** Types and shared terms of the inequalities between an environment's timings. */
 import { SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import type { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 
-/** The sections that the inequalities speak of. */
+/** The environment sections that the inequalities refer to. */
 export type SingletonTimes = Pick<Environment, "lease" | "nomad">;
 
 export interface Inequality {
-  /** Name in messages, in docs/design/worker.md and in the drill's report. */
+  /** Identifies the inequality in messages, in docs/design/worker.md and in the drill's report. */
   readonly id: string;
-  /** `safety`: two workers could run. `availability`: the worker could be away without need, or for longer than promised. */
+  /**
+   * Consequence of a violation. `safety`: two workers could run. `availability`: the worker could stop needlessly, or
+   * for longer than guaranteed.
+   */
   readonly kind: "safety" | "availability";
-  /** In the names of the environment file, left and right as computed. */
+  /** The inequality as text, with the environment file's field names. Its sides correspond to `left` and `right`. */
   readonly statement: string;
   readonly why: string;
-  /** Where the numbers that are not ours come from. */
+  /** Origin of the constants involved, such as a file in Consul's or Nomad's source. */
   readonly source: string;
-  /** Path of the value to change first, with a value that is right in the worked example. */
+  /**
+   * Path of the field to change first on a violation. `example` is a value that is valid in the example environment.
+   */
   readonly field: string;
   readonly example: string;
   readonly fix: string;
   left(env: SingletonTimes): Duration;
   right(env: SingletonTimes): Duration;
-  /** By how much the right side must exceed the left. */
+  /** Minimum amount by which the right side must exceed the left. */
   readonly atLeast: Duration;
 }
 
-/** Everything but whether it is of safety, which the list that it stands in says. */
+/** An inequality without its `kind`, which is implied by the list that contains it. */
 export type InequalityRow = Omit<Inequality, "kind">;
 
-/** The program that holds the lease. */
+/** Source file of the program that holds the lease, cited as the `source` of inequalities. */
 export const LEASE_PROGRAM = "runtime/worker-lease/protocol.mjs";
 
-/** When Consul ends a session at the latest, from its last renewal. */
+/** Returns the longest time from a session's last renewal until Consul invalidates it. */
 export function sessionExpiry({ lease }: SingletonTimes): Duration {
   return lease.ttl.times(SESSION_TTL_MULTIPLE);
 }

@@ -1,4 +1,4 @@
-/** Why two workers never run at once. */
+/** Timing inequalities that guarantee that two workers never run at once. */
 import {
   KILL_AND_VERIFY,
   LEAST_MARGIN,

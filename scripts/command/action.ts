@@ -6,22 +6,25 @@ import { EXIT, readExitCodes } from "./exit-codes";
 import { withInterruptSignal } from "./interrupt";
 import type { ResolvedIo } from "./io";
 
-/** The exit code. @default EXIT.ok */
+/** A handler's result: the command's exit code. @default EXIT.ok */
 export type HandlerResult = number | undefined | void | Promise<number | undefined | void>;
 
 export interface ActionOptions<Context> {
-  /** @default the error's message */
+  /** Formats the message for an error that the handler throws. @default the error's message */
   readonly explain?: (error: unknown, context: Context) => string | Promise<string>;
   /** Makes an interrupt abort the handler's signal. Without it the process ends at once, which suits short, read-only commands. */
   readonly interrupt?: {
-    /** Printed at once. */
+    /** Returns a notice to print as soon as the interrupt arrives. */
     readonly notice?: (context: Context) => string;
-    /** Printed instead of the error that the handler ends with. */
+    /** Message to print after an interrupt, instead of the handler's error. */
     readonly result?: string;
   };
 }
 
-/** @throws ExitError */
+/**
+ * Runs a command's handler, and sets the process's exit code from its result.
+ * @throws ExitError if the handler throws
+ */
 export async function runAction<Context extends ResolvedIo>(
   command: Command,
   createContext: (signal: AbortSignal) => Context,

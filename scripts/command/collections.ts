@@ -1,4 +1,4 @@
-/** Groups and ranks lists. */
+/** Grouping and percentiles of lists. */
 
 /** Same as `Map.groupBy`, which Node 20 lacks. Keys are in order of first appearance. */
 export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
@@ -12,7 +12,7 @@ export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) =>
   return groups;
 }
 
-/** By nearest rank, so it is a value that was measured. @returns 0 for an empty list */
+/** Returns the nearest-rank percentile, which is always one of the given values, or 0 for an empty list. */
 export function percentile(values: readonly number[], percent: number): number {
   const rank = Math.max(1, Math.ceil((values.length * percent) / 100));
   return values.toSorted((a, b) => a - b)[rank - 1] ?? 0;

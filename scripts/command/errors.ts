@@ -1,6 +1,6 @@
 /** The errors that decide a command's exit code. Any other error means that the command could not run. */
 
-/** The request was understood and refused. The message says why, and how to fix it. */
+/** An error for a request that the command refuses. The message gives the reason and the fix. */
 export class UserError extends Error {
   constructor(
     message: string,
@@ -13,11 +13,11 @@ export class UserError extends Error {
 interface UserErrorOptions extends ErrorOptions {
   /** The failed checks that the message lists. */
   readonly problems?: readonly string[];
-  /** The step was refused before its first change. @default unknown */
+  /** Whether the step was refused before it changed anything. @default unknown */
   readonly unchanged?: boolean;
 }
 
-/** The operator stopped the command. The message may say how to resume. */
+/** Thrown when the operator interrupts the command. The message may explain how to resume. */
 export class Interrupted extends Error {
   constructor(message = "interrupted", options?: ErrorOptions) {
     super(message, options);

@@ -2,28 +2,31 @@
 import type { Command } from "commander";
 
 export const EXIT = {
-  /** Healthy, or done. */
+  /** The system is healthy, or the command succeeded. */
   ok: 0,
-  /** Unhealthy, or refused. */
+  /** The system is unhealthy, or the request was refused. */
   failed: 1,
   /** The command could not run or finish. */
   error: 2,
   /** No problem was found, but something could not be checked. */
   inconclusive: 3,
-  /** Ctrl-C, SIGTERM or SIGHUP, as shells report SIGINT. */
+  /** Interrupted by Ctrl-C, SIGTERM or SIGHUP. Shells use this code for SIGINT. */
   interrupted: 130,
 } as const;
 
 export interface ExitCodes {
-  /** After an unexpected error. Commands that were released with 1 keep it: scripts rely on it. @default the parent command's, or 2 */
+  /**
+   * Exit code after an unexpected error. Commands that were released with 1 keep it, because scripts rely on it.
+   * @default the parent command's, or 2
+   */
   readonly onError?: number;
-  /** For the reference page. @default the standard meanings */
+  /** Description of the exit codes, for the reference page. @default the standard meanings */
   readonly meanings?: string;
 }
 
 const declared = new WeakMap<Command, ExitCodes>();
 
-/** @returns the same command */
+/** Overrides a command's exit codes, and returns the command. */
 export function declareExitCodes(command: Command, codes: ExitCodes): Command {
   declared.set(command, codes);
   return command;

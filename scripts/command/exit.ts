@@ -4,14 +4,17 @@ import { ExitError, Interrupted } from "./errors";
 import { wrapSentences, writeStderr } from "./output";
 import { EXIT } from "./exit-codes";
 
-/** For an error that ends the process: its message says how to mend it, and a stack trace would hide that. */
+/** Prints a fatal error and sets the exit code. Omits the stack trace, which would bury the fix in the message. */
 export function exitWithError(error: unknown, logError: (text: string) => void = writeStderr): void {
   logError(wrapSentences(formatError(error)));
   process.exitCode =
     error instanceof ExitError ? error.status : error instanceof Interrupted ? EXIT.interrupted : EXIT.failed;
 }
 
-/** Waits for a command. Node leaves a process in which nothing is under way, with status 0, even if the command has not ended. */
+/**
+ * Waits for a command, and reports an error if the event loop empties first. Node would otherwise exit with 0 although
+ * the command has not finished.
+ */
 export async function runToCompletion(command: Promise<unknown>, logError?: (text: string) => void): Promise<void> {
   const left = (): void =>
     exitWithError(

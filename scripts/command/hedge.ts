@@ -1,4 +1,4 @@
-/** Tries interchangeable ways to do something, without waiting for a silent one to time out. */
+/** Hedged requests: tries equivalent alternatives without waiting for an unresponsive one to time out. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**

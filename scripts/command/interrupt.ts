@@ -1,12 +1,13 @@
-/** How an operator's interrupt is taken. */
+/** Handles interrupt signals and closed output streams. */
 import { closeSync } from "node:fs";
 import { isatty } from "node:tty";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Makes Ctrl-C, SIGTERM and SIGHUP abort a signal instead of ending the process, so that `work` can stop at a safe point.
- * @param onInterrupt called once, at the first of them
+ * Makes Ctrl-C, SIGTERM and SIGHUP abort a signal instead of ending the process, so that `work` can stop at a safe
+ * point.
+ * @param onInterrupt called once, at the first interrupt
  */
 export async function withInterruptSignal<T>(
   work: (signal: AbortSignal) => Promise<T>,
@@ -18,7 +19,7 @@ export async function withInterruptSignal<T>(
     stop.abort();
     onInterrupt();
   };
-  // Not `once`: a library that restores the cursor ends the process when it finds itself alone with the signal.
+  // Use `on`, not `once`: a library that restores the cursor exits the process if it is the signal's only listener.
   for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     return await work(stop.signal);

@@ -1,26 +1,32 @@
-/** How commands are typed where this runs: every message that names one takes it from here. */
+/** Builds the command lines that messages suggest, in the form that works for this installation and environment. */
 import { quoted } from "../../contracts/shell";
 import { relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { DEFAULT_ENVIRONMENT, selectorOf } from "../../environments/load";
 import { IN_CHECKOUT, SOURCES } from "../../environments/place";
 
-/** gvfx, without an environment. */
+/** The command that runs gvfx here, without the GVFX_ENV prefix. */
 export const GVFX = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 
-/** What precedes any command, cdktf's too, so it works on an environment: nothing for the default one. @param name the environment's */
+/**
+ * Returns the `GVFX_ENV=… ` prefix that selects the named environment for gvfx or cdktf, or "" for the default
+ * environment.
+ */
 export function environmentPrefix(name: string): string {
   const selector = selectorOf(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
   return `GVFX_ENV=${/^[\w./@:+-]+$/.test(selector) ? selector : quoted(selector)} `;
 }
 
-/** gvfx for an environment: "GVFX_ENV=staging npm run gvfx --". @param name the environment's */
+/** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */
 export function gvfxFor(name: string): string {
   return environmentPrefix(name) + GVFX;
 }
 
-/** @throws Error where the package is installed: the command builds or writes what lies beside the sources */
+/**
+ * Guards a command that builds or writes files in the source tree.
+ * @throws Error if gvfx runs as an installed package
+ */
 export function requireCheckout(command: Command): void {
   if (IN_CHECKOUT) return;
   const typed = commandPath(command);
@@ -31,12 +37,15 @@ export function requireCheckout(command: Command): void {
   );
 }
 
-/** Path of one of the platform's own files from here, for a program that is started. @param path below the sources' root */
+/**
+ * Returns the path of a platform source file relative to the working directory, to pass to a child process.
+ * @param path relative to the source root
+ */
 export function resolveSourceFile(path: string): string {
   return relative(process.cwd(), resolve(SOURCES, path));
 }
 
-/** The words after `gvfx` that select a command: "data move undo". */
+/** Returns the words after `gvfx` that select a command, for example "data move undo". */
 export function commandPath(command: Command): string {
   return command.parent ? `${commandPath(command.parent)} ${command.name()}`.trim() : "";
 }

@@ -7,15 +7,15 @@ import { silentProgress, terminalProgress, type Progress } from "./progress";
 /** Environment variables. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Tests pass their own. */
+/** A command's inputs and outputs, which tests can replace. */
 export interface CommandIo {
-  /** @default those of the process */
+  /** Environment variables. @default process.env */
   readonly variables?: Variables;
-  /** The result. @default standard output */
+  /** Writes the command's result. @default standard output */
   readonly write?: (text: string) => void;
-  /** Errors, warnings and progress. @default standard error */
+  /** Writes errors, warnings and progress messages. @default standard error */
   readonly logError?: (text: string) => void;
-  /** @default a bar on standard error */
+  /** Displays the progress of long steps. @default a bar on standard error */
   readonly progress?: Progress;
   readonly readFile?: (path: string) => string;
   readonly now?: () => Date;

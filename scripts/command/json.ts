@@ -1,4 +1,4 @@
-/** The value of a JSON text from another program; undefined when the text is not JSON. */
+/** Parses JSON, and returns undefined if the text is invalid. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -7,7 +7,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** Whether a value is an object with members: no list, not null. */
+/** Returns whether a value is an object other than an array or null. */
 export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -1,4 +1,7 @@
-/** Messages that the operator must see at once. A live task list holds back all other output until it ends, so it shows these itself. */
+/**
+ * Urgent messages for the operator. A live task list buffers all other output until it ends, so it subscribes to these
+ * and displays them itself.
+ */
 
 type NoticeListener = (text: string) => void;
 
@@ -9,7 +12,7 @@ export function showNotice(text: string): void {
   for (const listener of listeners) listener(text);
 }
 
-/** Receives the notices instead of standard error. @returns a function that ends this */
+/** Sends notices to `listener` instead of standard error. Returns a function that unsubscribes it. */
 export function listenForNotices(listener: NoticeListener): () => void {
   listeners.add(listener);
   return () => void listeners.delete(listener);

@@ -1,8 +1,8 @@
-/** Readers of options and arguments. Commander shows what they refuse with the option's name. */
+/** Parsers for command-line options and arguments. Commander prints their errors with the option's name. */
 import { InvalidArgumentError } from "commander";
 import { Duration } from "../../contracts/units";
 
-/** "90s", "20m". */
+/** Parses a duration such as "90s" or "20m". */
 export function parseDuration(text: string): Duration {
   try {
     return Duration.parse(text);
@@ -23,7 +23,7 @@ export function parsePositiveInteger(text: string): number {
   return value;
 }
 
-/** "30%" or "0.3". */
+/** Parses a ratio from 0 to 1, written as "30%" or "0.3". */
 export function parseRatio(text: string): number {
   const value = text.endsWith("%") ? Number(text.slice(0, -1)) / 100 : Number(text);
   if (text.trim() === "" || !(value >= 0 && value <= 1))
@@ -31,7 +31,7 @@ export function parseRatio(text: string): number {
   return value;
 }
 
-/** Names with commas between. */
+/** Parses a comma-separated list of names. */
 export function parseList(text: string): string[] {
   return text
     .split(",")
@@ -39,7 +39,10 @@ export function parseList(text: string): string[] {
     .filter(Boolean);
 }
 
-/** Some of a few names, in their order. @param what they are, in the singular */
+/**
+ * Returns a parser for a comma-separated subset of `names`. Its result is in the order of `names`.
+ * @param what singular noun for one name, used in the error message
+ */
 export function parseSubset<Name extends string>(what: string, names: readonly Name[]): (text: string) => Name[] {
   return (text) => {
     const given = parseList(text);

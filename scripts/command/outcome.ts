@@ -2,16 +2,16 @@
 
 export type Verdict = "pass" | "fail" | "inconclusive";
 
-/** What was seen, and how to mend it where it is not as it should be. */
+/** A check's verdict and observation, with a suggested fix unless it passed. */
 export type Outcome =
   | { readonly verdict: "pass"; readonly detail: string }
   | {
       readonly verdict: "fail" | "inconclusive";
       readonly detail: string;
-      /** A command or a step. */ readonly mend: string;
+      /** The command or action that fixes the problem. */ readonly mend: string;
     };
 
 export const pass = (detail: string): Outcome => ({ verdict: "pass", detail });
 export const fail = (detail: string, mend: string): Outcome => ({ verdict: "fail", detail, mend });
-/** The check could not run, or what it saw decides nothing. Never a pass. */
+/** Returns the outcome of a check that could not run or could not decide. It never counts as a pass. */
 export const inconclusive = (detail: string, mend: string): Outcome => ({ verdict: "inconclusive", detail, mend });

@@ -1,8 +1,11 @@
-/** What commands say, on the process's own output. The commands that a text names are written as they are typed here. */
+/**
+ * Writes to standard output and standard error, and expands `gvfx …` in messages to the full command for this
+ * installation.
+ */
 import { DEFAULT_ENVIRONMENT } from "../../environments/load";
 import { gvfxFor } from "./invocation";
 
-/** For programs, which get each value as it is. */
+/** Matches the start of a JSON document. JSON output is read by programs, so commands in it are not expanded. */
 const JSON_DOCUMENT = /^(\{["\n}]|\[["{\n\]])/;
 
 export function writeStdout(text: string): void {
@@ -13,15 +16,21 @@ export function writeStderr(text: string): void {
   process.stderr.write(`${expandCommands(text)}\n`);
 }
 
-/** A command follows a colon, a bracket or a backtick; elsewhere gvfx is the program's name. */
+/**
+ * Expands `gvfx` to the full invocation after a colon, a parenthesis or a backtick. Elsewhere, "gvfx" is only the
+ * program's name.
+ */
 export function expandCommands(text: string): string {
   return text.replace(/(?<=[:(`] ?)gvfx (?=[a-z])/g, `${gvfxFor(process.env.GVFX_ENV || DEFAULT_ENVIRONMENT)} `);
 }
 
-/** Longer than anybody reads at one glance. */
+/** Lines longer than this are hard to scan, and are split into sentences. */
 const MAX_LINE_LENGTH = 100;
 
-/** Why something was not done, a sentence a line where a line is long: what helps is mostly in the last one. */
+/**
+ * Splits the long lines of an error message into one sentence per line, so that the fix, usually the last sentence,
+ * stands out.
+ */
 export function wrapSentences(text: string): string {
   return text
     .split("\n")

@@ -1,13 +1,13 @@
-/** Waiting for something that is to come by itself. */
+/** Polls until a condition holds or a timeout expires. */
 import { setTimeout as pause } from "node:timers/promises";
 
 export interface PollOptions {
-  /** For how long, and how long between two looks. */
+  /** Total timeout in milliseconds. `everyMs` is the pause between two polls. */
   readonly ms: number;
   readonly everyMs: number;
-  /** Ends the waiting with an error. */
+  /** Aborts the polling with an error. */
   readonly signal?: AbortSignal;
-  /** @default that of this machine */
+  /** Source of the time and of delays. @default the system clock */
   readonly clock?: { now(): Date | number; wait(ms: number, signal?: AbortSignal): Promise<void> };
 }
 
@@ -16,7 +16,10 @@ const CLOCK: NonNullable<PollOptions["clock"]> = {
   wait: (ms, signal) => pause(ms, undefined, { signal }),
 };
 
-/** @returns the first look that is as it should be; once the time is over the last one, which the caller tells from it */
+/**
+ * Polls until a result satisfies the predicate, and returns it. On timeout, returns the last result without throwing,
+ * so the caller must check it.
+ */
 export async function pollUntil<Seen>(
   look: () => Promise<Seen>,
   isSo: (seen: Seen) => boolean,

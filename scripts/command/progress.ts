@@ -1,4 +1,7 @@
-/** Progress of long work: a bar at a terminal, a line every few seconds in a log, nothing with --json. */
+/**
+ * Displays the progress of long operations: a bar on a terminal, a line every few seconds in a log, and nothing with
+ * --json.
+ */
 import { formatElapsed } from "./format";
 
 export interface Progress {
@@ -10,40 +13,46 @@ export interface Progress {
 }
 
 export interface ProgressStep {
-  /** `n` more are done. */
+  /** Adds `n` units to the completed amount. */
   advance(n: number): void;
-  /** The step ended well. @param note what is worth knowing of it, for example "12 tables" */
+  /** Marks the step as successful. @param note a short summary, for example "12 tables" */
   done(note?: string): void;
-  /** The step ended badly. @param note why, in a few words: the error itself says the rest */
+  /** Marks the step as failed. @param note a short reason; the error itself gives the details */
   failed(note: string): void;
 }
 
 const SILENT_STEP: ProgressStep = { advance: () => undefined, done: () => undefined, failed: () => undefined };
 
-/** For --json, and for work whose caller shows its own progress. */
+/** Displays no progress. Used with --json, and when the caller shows its own progress. */
 export const silentProgress: Progress = { step: () => SILENT_STEP };
 
-/** Where progress is written: standard error, so standard output stays the command's answer. */
+/**
+ * The stream that receives progress output. It is standard error, so that standard output contains only the command's
+ * result.
+ */
 export interface ProgressStream {
-  /** Whether a person looks at it. */
+  /** Whether the stream is a terminal. */
   readonly isTTY?: boolean;
-  /** Characters in a line. @default 100 */
+  /** Terminal width in characters. @default 100 */
   readonly columns?: number;
   write(text: string): unknown;
 }
 
-/** Least time between two drawings of a bar: more would cost, and not be seen. */
+/** Minimum time between redraws of the progress bar. Faster redraws would cost time without being visible. */
 const DRAW_EVERY_MS = 100;
-/** Least time between two lines in a log: they show that work goes on, and an hour's log stays under a thousand lines. */
+/**
+ * Minimum time between progress lines in a log. It shows that work continues, yet keeps an hour's log under 1,000
+ * lines.
+ */
 const LINE_EVERY_MS = 5_000;
 const BAR_CELLS = 24;
-/** Share of the whole that must be done before the rest is forecast. */
+/** Fraction of a step that must be complete before the remaining time is estimated. */
 const LEAST_SHARE = 0.02;
 const CLEAR = "\r\u001b[2K";
 
 /**
- * Writes one line for each finished step. At a terminal, one live line shows all running steps.
- * @param clock milliseconds that only grow
+ * Writes one line for each finished step. On a terminal, one live line shows all running steps.
+ * @param clock returns a monotonic time in milliseconds
  */
 export function terminalProgress(stream: ProgressStream, clock: () => number = Date.now): Progress {
   const terminal = stream.isTTY === true;
@@ -112,7 +121,10 @@ function formatRunningStep({ what, total, done, began }: RunningStep, now: numbe
     .padStart(3)} % ${what}, ${took}${remaining(share, now - began)}`;
 }
 
-/** A forecast from the first moments, or from almost nothing, is wrong by orders of magnitude. */
+/**
+ * Formats the estimated remaining time. Returns "" early in a step, when an estimate would be wrong by orders of
+ * magnitude.
+ */
 function remaining(share: number, elapsedMs: number): string {
   if (elapsedMs < 1_000 || share < LEAST_SHARE || share >= 1) return "";
   return `, about ${formatElapsed((elapsedMs * (1 - share)) / share)} left`;

@@ -3,7 +3,10 @@ import { readSync } from "node:fs";
 
 const RETRY_MS = 20;
 
-/** Node makes a pipe non-blocking once `process.stdin` is used, and `readFileSync` then fails while the pipe is empty. */
+/**
+ * Reads standard input synchronously, retrying on EAGAIN. Node makes a pipe non-blocking once `process.stdin` is used,
+ * and `readFileSync` then fails while the pipe is empty.
+ */
 export function readStandardInput(): Buffer {
   const chunks: Buffer[] = [];
   for (;;) {

@@ -1,7 +1,9 @@
-/** Asks the operator a question at the terminal. */
+/** Terminal prompts for the operator. */
 import { createInterface } from "node:readline";
 
-/** @returns the answer; empty when the terminal is closed or Ctrl-C is pressed. The process gets the SIGINT of Ctrl-C as usual */
+/**
+ * Prompts for one line of input. Returns "" if the terminal is closed or Ctrl-C is pressed; Ctrl-C still raises SIGINT.
+ */
 export function promptLine(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   return new Promise((answered) => {

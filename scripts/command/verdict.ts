@@ -3,13 +3,16 @@ import type { Verdict } from "./outcome";
 
 const MARKS: Readonly<Record<Verdict, string>> = { pass: "✓ pass", fail: "✗ fail", inconclusive: "? inconclusive" };
 
-/** Fail before inconclusive before pass. An empty list is inconclusive: nothing was checked. */
+/**
+ * Returns the worst verdict: fail, then inconclusive, then pass. An empty list is inconclusive, because nothing was
+ * checked.
+ */
 export function worstVerdict(verdicts: readonly Verdict[]): Verdict {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length === 0 || verdicts.includes("inconclusive") ? "inconclusive" : "pass";
 }
 
-/** A fixed-width column, blank without a verdict. */
+/** Formats a verdict as a fixed-width column, which is blank if there is no verdict. */
 export function formatVerdict(verdict: Verdict | undefined): string {
   return (verdict ? MARKS[verdict] : "").padEnd(MARKS.inconclusive.length);
 }

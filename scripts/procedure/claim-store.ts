@@ -1,4 +1,4 @@
-/** The stored form of the claims: a JSON array in one key of Consul. */
+/** Stores the claims as a JSON array in a single Consul key. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
 import type { ConsulCluster } from "../systems/consul/cluster";
@@ -6,17 +6,20 @@ import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 
 const claimSchema = z.object({
   kind: z.enum(Object.keys(CLAIM_RULES) as [ClaimKind, ...ClaimKind[]]),
-  /** A command that continues the work has the same id. */
+  /** Identifies the work. A command that resumes the work uses the same id. */
   id: z.string(),
-  /** "anna@laptop". */
+  /** User and host that took the claim, for example "anna@laptop". */
   by: z.string(),
-  /** ISO time. */
+  /** ISO time at which the claim was first taken. */
   since: z.string(),
-  /** Id of the process that holds it. */
+  /** Random id of the process that holds the claim. */
   run: z.string(),
-  /** Changes every few seconds while the process runs; null: suspended. */
+  /** Heartbeat counter, which changes every few seconds while the process runs. Null while the claim is suspended. */
   beat: z.number().nullable(),
-  /** A planned stop. The guardian neither pages for it nor revives jobs until that ISO time, as long as `beat` changes. */
+  /**
+   * Planned downtime. While `beat` keeps changing, the guardian neither pages nor restarts jobs before the ISO time
+   * `until`.
+   */
   downtime: z.object({ step: z.string(), until: z.string() }).optional(),
   /** Stacks that a suspended restore allows to be deployed, because its volumes are consistent. */
   deployable: z.array(z.string()).readonly().optional(),
@@ -30,7 +33,10 @@ export interface ClaimStore {
 
 const MAX_WRITE_FAILURES = 2;
 
-/** By check-and-set, repeated while others write. @returns false if `change` declined by returning undefined */
+/**
+ * Applies `change` to the stored claims with check-and-set, and retries on conflicts.
+ * @returns false if `change` declined by returning undefined
+ */
 export async function updateClaims(
   { kv, key }: ClaimStore,
   change: (claims: readonly Claim[]) => readonly Claim[] | undefined,
@@ -51,10 +57,13 @@ export async function updateClaims(
   }
 }
 
-/** @throws Error when it is in a form that this version does not know */
+/**
+ * Parses the value of the claims key.
+ * @throws Error if this version does not know the value's format
+ */
 export function parseClaims(value: string | undefined): readonly Claim[] {
   if (value === undefined || value === "") return [];
-  // As the release wrote down its data moves: "20260101T120000Z on laptop".
+  // An earlier release stored a data move's claim as plain text: "20260101T120000Z on laptop".
   const [, id, by] = /^(\d{8}T\d{6}Z\S*) on (.+)$/.exec(value) ?? [];
   if (id !== undefined) return [{ kind: "data-move", id, by, since: parseMoveTime(id), run: id, beat: null }];
   const claims = z.array(claimSchema).safeParse(parseJson(value)).data;

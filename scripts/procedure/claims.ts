@@ -1,7 +1,7 @@
 /**
- * Claims on changing who writes: the worker, the data, or where users go. A command that does so has a claim in one key of
- * Consul, which every machine sees; a command that conflicts with it is refused. Work that is half done keeps its claim when
- * its process ends; all other claims end with their process.
+ * Claims are cluster-wide locks for commands that change the worker, the data or the traffic routing. They are stored
+ * in one Consul key, so a conflicting command is refused on every machine. Half-done work keeps its claim after its
+ * process exits; all other claims end with their process.
  */
 import { randomUUID } from "node:crypto";
 import { Duration } from "../../contracts/units";
@@ -13,9 +13,12 @@ import { HEARTBEAT_TIMEOUT, holdClaim, type HeldClaim } from "./held-claim";
 export type { Claim, ClaimKind, HeldClaim };
 
 export interface ClaimStatus extends Claim {
-  /** Without a process, resumable work is "half-done" and blocks others; any other claim is "stale". */
+  /**
+   * Once its process has exited, a resumable claim is "half-done" and blocks other commands. Any other claim is then
+   * "stale".
+   */
   readonly state: "running" | "half-done" | "stale";
-  /** Commands that end resumable work. */
+  /** Command that resumes the work, if it is resumable. `revert` undoes the work instead. */
   readonly resume?: string;
   readonly revert?: string;
 }
@@ -23,11 +26,11 @@ export interface ClaimStatus extends Claim {
 const POLL_INTERVAL = Duration.seconds(1);
 
 export interface ClaimsOptions extends ClaimStore {
-  /** "anna@laptop". */
+  /** User and host to record in new claims, for example "anna@laptop". */
   readonly by: string;
-  /** As commands are typed: "GVFX_ENV=lab npm run gvfx --". */
+  /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
   readonly gvfx: string;
-  /** Half-done work of a version that wrote no claim for it. */
+  /** Derives a claim for half-done work of an earlier release, which stored no claim for it. */
   readonly readImplied?: () => Promise<Claim | undefined>;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
@@ -50,7 +53,10 @@ export class Claims {
     return other && !written.some(({ id }) => id === other.id) ? [...written, other] : written;
   }
 
-  /** Every claim with its state. Read-only; waits up to 13 s for a beat, so it does not depend on other machines' clocks. */
+  /**
+   * Returns every claim with its state, without changing any. Waits up to 13 s for a heartbeat, so it does not depend
+   * on other machines' clocks.
+   */
   async inspect(): Promise<readonly ClaimStatus[]> {
     const { gvfx } = this.options;
     const isRunning = this.watchHeartbeats();
@@ -73,20 +79,27 @@ export class Claims {
   }
 
   /**
-   * @param id of work that can be continued: a command with the same id takes it over
-   * @param locked whether the work's own lock shows that no other process runs it. @default true
-   * @throws UserError that says what is in the way, whose it is, and what ends it
+   * Acquires a claim.
+   * @param id identifies resumable work: a command with the same id takes over its claim
+   * @param locked whether the caller holds a lock that proves that no other process runs this work. @default true
+   * @throws UserError that names the conflicting claim, its holder, and how to resolve it
    */
   take(kind: ClaimKind, id: string = randomUUID(), locked = true): Promise<HeldClaim> {
     return this.acquire(kind, id, locked, []);
   }
 
-  /** @throws UserError like `take` */
+  /**
+   * Acquires a claim for deploying `stacks`.
+   * @throws UserError if another claim conflicts
+   */
   takeForDeploy(stacks: readonly string[]): Promise<HeldClaim> {
     return this.acquire("deploy", randomUUID(), true, stacks);
   }
 
-  /** @returns a function that tells from repeated reads whether a claim's process runs; undefined: not known yet */
+  /**
+   * Returns a function that detects from repeated reads whether a claim's process is running. It returns undefined
+   * until it can decide.
+   */
   private watchHeartbeats(): (claim: Claim) => boolean | undefined {
     const watched = new Map<string, { readonly beat: number; readonly from: number }>();
     return ({ run, beat }) => {
@@ -148,7 +161,7 @@ export class Claims {
     }
   }
 
-  /** Ends the claim of work that was brought to its end by other means than its own process. */
+  /** Removes the claim of work that was completed by something other than the process that held the claim. */
   async end(id: string): Promise<void> {
     await updateClaims(this.options, (claims) => claims.filter((claim) => claim.id !== id));
   }
@@ -176,14 +189,20 @@ export class Claims {
   }
 }
 
-/** During a restore, these stacks would start jobs on half-restored volumes, or resume trading on unreconciled data. */
+/**
+ * Returns whether a restore's claim blocks deploying `stacks`. During a restore, data-plane and app would start jobs on
+ * half-restored volumes, or resume trading on unreconciled data.
+ */
 export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly string[]): boolean {
   return (
     kind === "restore" && stacks.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
   );
 }
 
-/** Half-done work, each with the command that continues it; work that ends with its process is left out. @param except ids that are left out too */
+/**
+ * Describes each claim of resumable work, with the command that resumes it.
+ * @param except ids of claims to omit
+ */
 export function listUnfinished(claims: readonly Claim[], gvfx: string, except: readonly string[] = []): string[] {
   return claims
     .filter(({ id, kind }) => CLAIM_RULES[kind].resume !== undefined && !except.includes(id))

@@ -1,13 +1,16 @@
-/** Which restarts are a planned stop, and how long one may take before the guardian pages. */
+/** Defines which job restarts count as planned downtime, and how long they may take before the guardian pages. */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 
-/** As long as `secrets restart` waits for a job to be healthy again. A longer stop is an outage. */
+/**
+ * Downtime allowed for a restart. Equals the time that `secrets restart` waits for a job to become healthy; a longer
+ * stop is an outage.
+ */
 export const RESTART_DOWNTIME = Duration.minutes(3);
 
 const SINGLETONS: readonly string[] = [JOBS.worker, JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
-/** The worker and the data plane have no second replica that serves during a restart. */
+/** Returns whether restarting a job causes downtime. The worker and the data plane have no second replica. */
 export function needsDowntime(job: string): boolean {
   return SINGLETONS.includes(job);
 }

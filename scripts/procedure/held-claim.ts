@@ -3,28 +3,36 @@ import { Duration } from "../../contracts/units";
 import { updateClaims, type Claim, type ClaimStore } from "./claim-store";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
-/** Three heartbeats, and a slow response. */
+/** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
 export const HEARTBEAT_TIMEOUT = Duration.seconds(13);
 
-/** A claim that this process has. */
+/** A claim that this process holds. */
 export interface HeldClaim {
-  /** Aborted when the claim is lost: it was removed, or another client could have taken it while Consul did not answer. */
+  /**
+   * Aborted when the claim is lost: it was removed, or another client could have taken it while Consul was unreachable.
+   */
   readonly lost: AbortSignal;
-  /** The work is done, or was never begun. */
+  /** Removes the claim, because the work is complete or never began. */
   release(): Promise<void>;
-  /** This process changed nothing: puts back, suspended, the claim that it took over; releases if there was none. */
+  /**
+   * Gives up the claim after changing nothing. A claim that this process took over is restored as suspended; a new
+   * claim is removed.
+   */
   abandon(): Promise<void>;
-  /** The work is half done, and its process ends. */
+  /** Stops the heartbeat but keeps the claim, because the process is exiting with the work half done. */
   suspend(options?: Pick<Claim, "deployable">): Promise<void>;
   /**
-   * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `suspend` clears it.
-   * Like `endDowntime`, it does not fail while Consul is unreachable: every beat repeats the write.
+   * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `suspend` clears
+   * it. Like `endDowntime`, it does not fail while Consul is unreachable, because every heartbeat repeats the write.
    */
   beginDowntime(step: string, atMost: Duration): Promise<void>;
   endDowntime(): Promise<void>;
 }
 
-/** @param resumable no other client can take the claim, so it is not lost while Consul does not answer */
+/**
+ * Starts the heartbeat of an acquired claim, and returns a handle for ending the claim.
+ * @param resumable if true, no other client can take the claim, so it is not lost while Consul is unreachable
+ */
 export function holdClaim(
   store: ClaimStore,
   clock: { now(): Date },
@@ -76,7 +84,7 @@ export function holdClaim(
     },
     suspend: async (options) => {
       await stop();
-      // Other clients see it after three missed beats anyway.
+      // Ignore a failed write: other clients treat the claim as suspended after three missed heartbeats anyway.
       await updateClaims(store, patchOwn({ beat: null, downtime: undefined, ...options })).catch(() => undefined);
     },
     beginDowntime: (step, atMost) => {

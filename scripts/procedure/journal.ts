@@ -1,6 +1,9 @@
 /** Records a procedure's steps by id. Each procedure adapts its own stored format. A write returns once it is stored. */
 export interface StepJournal<Result> {
-  /** The runner skips such a step. A step that began and did not end runs again. @default every step runs */
+  /**
+   * Returns whether the runner should skip a completed step. A step that began but did not finish runs again.
+   * @default every step runs
+   */
   isDone?(step: string): boolean;
   recordStart(step: string): void | Promise<void>;
   recordResult(step: string, result: Result): void | Promise<void>;

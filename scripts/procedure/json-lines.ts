@@ -1,21 +1,26 @@
-/** Append-only JSON lines, each on the disk before the caller continues. */
+/** An append-only JSON Lines file. Each append is flushed to disk before it returns. */
 import { closeSync, existsSync, fsyncSync, ftruncateSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseJson } from "../command/json";
 
 export class JsonLinesFile<Entry> {
   private readonly known: Entry[];
-  /** Bytes of whole lines, when a torn one follows. */
+  /** Byte offset of an incomplete last line, or undefined if there is none. */
   private torn: number | undefined;
 
-  /** @param read reads a line's value. It throws where the journal is of no use without that line, and returns undefined to leave a line out */
+  /**
+   * Loads the file's existing entries.
+   * @param read converts a line's JSON value to an entry. It returns undefined to skip the line, or throws if the
+   * journal is unusable without it
+   */
   constructor(
     readonly path: string,
     read: (value: unknown, line: number) => Entry | undefined,
   ) {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const text = existsSync(path) ? readFileSync(path, "utf8") : "";
-    // A line without its end was being written when the power went: nothing relied on it yet.
+    // A last line without a newline is from an interrupted write, such as a power loss. Nothing depends on it yet, so
+    // it is ignored.
     const whole = text.slice(0, text.lastIndexOf("\n") + 1);
     if (whole.length < text.length) this.torn = Buffer.byteLength(whole);
     this.known = whole
@@ -28,9 +33,9 @@ export class JsonLinesFile<Entry> {
     return this.known;
   }
 
-  /** Returns when it is on the disk. */
+  /** Appends an entry, and returns once it is flushed to disk. */
   append(entry: Entry): void {
-    // Only now: a reader has no lock, and must change nothing.
+    // Truncate an incomplete line here rather than on load: a reader holds no lock, and must not change the file.
     if (this.torn !== undefined) this.onDisk("r+", (file) => ftruncateSync(file, this.torn));
     this.torn = undefined;
     this.onDisk("a", (file) => writeSync(file, `${JSON.stringify(entry)}\n`));

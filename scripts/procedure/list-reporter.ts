@@ -6,7 +6,7 @@ import type { Step, Steps } from "./step";
 
 const REDRAW_MS = 1_000;
 
-/** Steps that are planned during the run are not listed. */
+/** Creates a reporter that shows the steps as a live list. Steps that are planned during the run are not listed. */
 export async function createListReporter(steps: Steps): Promise<Reporter> {
   // Loaded on demand: output to a pipe does not need it.
   const { Listr } = await import("listr2");
@@ -27,7 +27,7 @@ export async function createListReporter(steps: Steps): Promise<Reporter> {
     rendererOptions: { collapseSubtasks: false },
     registerSignalListeners: false,
   });
-  // The runner throws the step's error.
+  // Ignore the list's rejection, because the runner throws the step's error itself.
   const drawn = list.run().catch(() => undefined);
   return {
     start(step) {

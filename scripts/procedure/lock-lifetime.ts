@@ -1,4 +1,4 @@
-/** The lifetime of a procedure's mutex and claim. */
+/** Acquires a procedure's mutex and claim, and releases them when the procedure ends. */
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
 
@@ -8,31 +8,34 @@ export interface HeldMutex {
   release(): void | Promise<void>;
 }
 
-/** What a run leaves behind. */
+/** The state in which a run leaves the system. It determines what happens to the claim. */
 export type EndState =
   /** Nothing is half done, by this run or an earlier one. The claim is released. */
   | { readonly state: "done" }
-  /** The system is as this run found it. A claim that the run took over is put back. */
+  /** The run changed nothing. A claim that it took over is restored. */
   | { readonly state: "unchanged" }
   /** The claim is suspended, and blocks other procedures until this one is resumed or undone. */
   | ({ readonly state: "half-done" } & Pick<Claim, "deployable">);
 
 export interface Locks {
-  /** Excludes a second process of the same procedure. Always released. */
+  /** Acquires the mutex that excludes a second process of the same procedure. The mutex is always released. */
   readonly mutex?: () => HeldMutex | Promise<HeldMutex>;
-  /** Runs under the mutex and before the claim, so a refusal leaves no claim. */
+  /** Checks that run under the mutex but before the claim is taken, so that a refusal leaves no claim. */
   readonly preconditions?: () => Promise<void>;
-  /** Excludes conflicting procedures on every machine. Yields undefined to continue without a claim. */
+  /**
+   * Acquires the claim that excludes conflicting procedures on every machine. Resolves to undefined to continue without
+   * a claim.
+   */
   readonly claim?: () => Promise<HeldClaim | undefined>;
   /** Defers the claim until the first call of `takeClaim`. @default false */
   readonly deferClaim?: boolean;
   /** Treats a lost claim as an interrupt. @default false: stopping midway would do more harm than continuing */
   readonly stopOnLostClaim?: boolean;
-  /** If it throws, the state is unknown and counts as half done. @default done */
+  /** Determines the state that the run leaves behind. If it throws, the work counts as half done. @default done */
   readonly endState?: (failed: boolean) => EndState | Promise<EndState>;
 }
 
-/** A claim as the work under it sees it: the work cannot end it. */
+/** The part of a held claim that the running work may use. It cannot release or suspend the claim. */
 export type ActiveClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
 
 export interface LockScope {
@@ -52,7 +55,7 @@ export async function withLocks<T>(
   const mutex = await locks.mutex?.();
   const claimLost = new AbortController();
   const signal = AbortSignal.any([interrupt, mutex?.lost, claimLost.signal].filter((one) => one !== undefined));
-  // Every request of every step adds a listener.
+  // Remove the listener limit, because every request of every step adds a listener to the signal.
   setMaxListeners(0, signal);
   let claim: HeldClaim | undefined;
   const scope: LockScope = {

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** True for another user's process too. */
+/** Returns whether a process with this PID exists, even if it belongs to another user. */
 export function isAlive(pid: number): boolean {
   if (!Number.isInteger(pid) || pid <= 0) return false;
   try {
@@ -14,8 +14,9 @@ export function isAlive(pid: number): boolean {
 }
 
 /**
- * @param path of the file that names the process
- * @param busy the message when a live process has the lock
+ * Acquires a lock file, replacing one whose process has exited.
+ * @param path the lock file, which contains its holder's PID
+ * @param busy returns the error message to use if a running process holds the lock
  * @returns a function that releases the lock
  */
 export function lockFile(path: string, busy: (pid: number) => string): () => void {

@@ -1,4 +1,4 @@
-/** The claims of an environment, and what is done under one. */
+/** Opens an environment's claims in Consul, and runs commands under a claim. */
 import { hostname, userInfo } from "node:os";
 import { Option } from "commander";
 import { kvPaths } from "../../contracts/kv";
@@ -12,16 +12,22 @@ import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim 
 import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
-/** Yields the Consul token to use once the command has revoked the one that it started with. */
+/** Returns the Consul token to use once the command has revoked the token that it started with. */
 type NewToken = () => string | undefined;
 let readImpliedClaim: ClaimReader | undefined;
 
-/** Release 10bdb83 stored no claim for a cutover. The registry supplies the reader that derives one from the ledger. */
+/**
+ * Registers the function that derives a cutover's claim from its ledger, because release 10bdb83 stored no such claim.
+ * The migration extension calls this.
+ */
 export function setImpliedClaimReader(reader: ClaimReader): void {
   readImpliedClaim = reader;
 }
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Returns a client for the environment's claims, including a claim implied by the cutover's ledger.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
 export function openClaims(connection: Connection, say?: (line: string) => void): Claims {
   return new Claims({
     ...createOptions(connection),
@@ -30,7 +36,10 @@ export function openClaims(connection: Connection, say?: (line: string) => void)
   });
 }
 
-/** Without the cutover's ledger, which needs Nomad and can only add a suspended claim. */
+/**
+ * Returns a client for only the claims stored in Consul. It skips the cutover's ledger, which needs Nomad and can only
+ * add a suspended claim.
+ */
 export function openStoredClaims(connection: Connection, say?: (line: string) => void, newToken?: NewToken): Claims {
   return new Claims({ ...createOptions(connection, newToken), say });
 }
@@ -49,7 +58,10 @@ function createOptions(connection: Connection, newToken?: NewToken): ClaimsOptio
 export interface ClaimContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
   /** Continue without a claim if the claims cannot be read. Never overrides a claim that was read. @default false */
   readonly yes?: boolean;
-  /** Undefined where no operator can answer. @default the terminal, if there is one */
+  /**
+   * Prompts the operator for confirmation. Set it to undefined if no operator can respond. @default the terminal, if
+   * there is one
+   */
   readonly ask?: (question: string) => Promise<string>;
 }
 

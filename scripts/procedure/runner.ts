@@ -7,7 +7,10 @@ import { withLocks, type Locks, type LockScope } from "./lock-lifetime";
 import type { Reporter } from "./reporter";
 import type { Downtime, Step, Steps } from "./step";
 
-/** A hook stops the procedure by throwing. All hooks run under the locks, and get a step's id. */
+/**
+ * A procedure's steps, locks and hooks. All hooks run under the locks, and stop the procedure by throwing. Their `step`
+ * argument is the step's id.
+ */
 export interface Procedure<Result = unknown> extends Locks {
   readonly steps: Steps<Result>;
   readonly journal?: StepJournal<Result>;
@@ -26,7 +29,7 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** For a command without a signal: traps Ctrl-C while the steps run, and prints a notice with this function. */
   readonly trapInterrupt?: (notice: string) => void;
-  /** @default the steps print their own output */
+  /** Displays the steps' progress. @default the steps print their own output */
   readonly reporter?: Reporter;
 }
 
@@ -36,7 +39,8 @@ export interface StepTiming {
 }
 
 /**
- * @returns the steps that ran, in the order in which they ended
+ * Runs a procedure's steps under its locks.
+ * @returns the timings of the steps that ran, in order of completion
  * @throws Interrupted between two steps, or the error of a step or hook
  */
 export function runProcedure<Result>(
@@ -108,7 +112,10 @@ async function runSteps<Result>(
     return result;
   }
 
-  /** Consecutive downtimes have no gap. The first step without one ends them. */
+  /**
+   * Declares the next step's planned downtime on the claim. Consecutive downtimes have no gap; the first step without
+   * one ends the downtime.
+   */
   async function declareDowntime(next: Downtime | undefined): Promise<void> {
     if (!next) await scope.claim?.endDowntime();
     else if (next !== downtime) await scope.claim?.beginDowntime(next.reason, next.atMost);
@@ -116,6 +123,6 @@ async function runSteps<Result>(
   }
 }
 
-/** Not `instanceof`, which fails for an error of another realm. */
+/** Converts a thrown value to an Error. Avoids `instanceof`, which fails for an error from another realm. */
 const toError = (thrown: unknown): Error =>
   typeof thrown === "object" && thrown !== null && "message" in thrown ? (thrown as Error) : new Error(String(thrown));

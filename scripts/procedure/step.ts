@@ -6,19 +6,25 @@ export interface Step<Result = unknown> {
   readonly title: string;
   /** Names the step in the journal and to hooks. @default the title */
   readonly id?: string;
-  /** Begins even after an interrupt, because there is no safe stop before it. @default false */
+  /** Whether the step starts even after an interrupt, because stopping before it would be unsafe. @default false */
   readonly uninterruptible?: boolean;
-  /** Consecutive steps with the same object share one deadline. @default the worker should run, and the guardian pages if not */
+  /**
+   * Planned downtime during the step. Consecutive steps with the same object share one deadline.
+   * @default none: the guardian pages if the worker stops
+   */
   readonly downtime?: Downtime;
   /** Size of the work, in the unit of `advance`. @default unknown */
   readonly total?: number;
-  /** Left out of the progress display. @default false */
+  /** Whether to omit the step from the progress display. @default false */
   readonly hidden?: boolean;
-  /** A string result is displayed beside the title. */
+  /** Performs the step. A string result is displayed next to the title. */
   run(context: StepContext): Promise<Result>;
 }
 
-/** A sequence of steps, of groups whose branches run at once, and of functions that plan steps when they are reached. */
+/**
+ * A sequence whose items are steps, groups of parallel branches, or functions that plan further steps when they are
+ * reached.
+ */
 export type Steps<Result = unknown> = readonly (
   Step<Result> | { readonly parallel: readonly Steps<Result>[] } | (() => Steps<Result> | Promise<Steps<Result>>)
 )[];
@@ -35,15 +41,15 @@ export interface StepContext extends LockScope {
   readonly advance: (count: number) => void;
 }
 
-/** The operator's words for a step: error messages, `gvfx cutover status` and the runbooks all take them from here. */
+/** Operator-facing description of a step, shared by error messages, `gvfx cutover status` and the runbooks. */
 export interface StepText {
   readonly title: string;
-  /** What is true once it passed. */
+  /** The condition that holds once the step has passed. */
   readonly proves: string;
-  /** What an operator sees when the system is healthy. */
+  /** The output that an operator sees when the system is healthy. */
   readonly normal: string;
   /** Commands for a manual check. */
   readonly look: readonly string[];
-  /** What to do when it does not pass, in order. */
+  /** Actions to take, in order, if the step fails. */
   readonly otherwise: readonly string[];
 }

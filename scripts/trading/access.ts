@@ -1,4 +1,7 @@
-/** How the operator's machine reaches both layers of a halt. Nothing here fails before it is used, so one layer never blocks the other. */
+/**
+ * Clients for both layers of a trading halt: the gateways and the app's kill switch. They connect only on use, so a
+ * failure in one layer never blocks the other.
+ */
 import { listUnfinished } from "../procedure/claims";
 import { openStoredClaims } from "../procedure/open-claims";
 import { gvfxFor } from "../command/invocation";
@@ -30,7 +33,7 @@ export interface AppDatabase {
 export interface TradingAccess {
   readonly store: HaltStore;
   readonly gateways: readonly Gateway[];
-  /** Before the data move, legacy and the platform each have their own. */
+  /** Returns the databases that have a kill switch. Before the data move, legacy and the platform each have one. */
   listDatabases(dataMoved: boolean): readonly AppDatabase[];
   /** Describes the unfinished procedures during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
@@ -50,7 +53,7 @@ export function tradingAccess(connection: Connection): TradingAccess {
     );
   const legacyToken = async (signal: AbortSignal): Promise<string | undefined> =>
     (await effectiveValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
-  // Legacy's token usually equals the stored one. Reading its own needs SSH, which is slower.
+  // Try the stored API token first. Legacy's token usually equals it, and reading legacy's needs SSH, which is slower.
   const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {
     const address = url(LEGACY, env.legacy.host.tailnetAddress, env.legacy.ports.api);
     return apiKillSwitch(address, () => token(signal))(action, signal);
@@ -77,7 +80,7 @@ export function tradingAccess(connection: Connection): TradingAccess {
   };
 }
 
-/** The platform's database without the API, which is stopped during a restore. */
+/** Returns the platform's database with SQL access only, because the API is stopped during a restore. */
 export function restoredDatabase(connection: Connection): AppDatabase {
   return { name: "platform", clients: [sqlKillSwitch((signal) => platformDatabase(connection, signal))] };
 }

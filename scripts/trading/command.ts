@@ -1,4 +1,4 @@
-/** `gvfx trading`: stops and restarts orders. */
+/** `gvfx trading`: halts and resumes orders. */
 import { Command, Option } from "commander";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -13,18 +13,18 @@ import { haltExitCode, judgeTrading, resumeExitCode, statusExitCode, type Tradin
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
 
 export interface TradingDependencies extends CommandIo {
-  /** @default the environment's */
+  /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
   readonly access?: (connection: Connection) => TradingAccess;
   readonly timeouts?: Timeouts;
 }
 
-/** The frontend's proxy ends a request after 45 s. */
+/** Default time to wait for orders in flight. Longer than the 45 s after which the frontend's proxy ends a request. */
 const DEFAULT_WAIT = Duration.seconds(60);
 const NO_REASON = "no reason given";
-/** The reason becomes a metric's label and part of an alert. */
+/** A halt's reason is limited in length, because it becomes a metric label and part of an alert. */
 const MAX_REASON_LENGTH = 200;
 
-/** A halt is never refused for its reason. */
+/** Cleans up and truncates a halt's reason instead of rejecting it, so that an invalid reason never prevents a halt. */
 function normalizeReason(text: string): string {
   const characters = [...text.replace(/[\s\p{Cc}]+/gu, " ").trim()];
   return characters.slice(0, MAX_REASON_LENGTH).join("") || NO_REASON;

@@ -1,4 +1,7 @@
-/** The halt's record in Consul. Every request is hedged, because the first server may be on the node that is down. */
+/**
+ * Reads and writes the trading halt's record in Consul. Requests are hedged, because the first server may be on a node
+ * that is down.
+ */
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -8,7 +11,7 @@ import type { Connection } from "../systems/connection";
 import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
 
 const HEDGE_AFTER = Duration.ms(300);
-/** Covers a leader election. */
+/** Long enough to cover a Consul leader election. */
 const UPDATE_TIMEOUT = Duration.seconds(20);
 const READ_TIMEOUT = Duration.seconds(8);
 /** A write can lose a check-and-set to the guardian, or fail during an election. */
@@ -16,15 +19,15 @@ const UPDATE_ATTEMPTS = 3;
 
 export interface StoredHalt {
   readonly record: HaltRecord | undefined;
-  /** The data move has passed, so legacy and the platform share one kill switch. */
+  /** Whether the data move has completed, so that legacy and the platform share one kill switch. */
   readonly dataMoved: boolean;
 }
 
 export interface HaltStore {
   read(): Promise<StoredHalt>;
-  /** Writes what `change` returns, by check-and-set, unless that is its argument. */
+  /** Writes the record that `change` returns, with check-and-set. Writes nothing if `change` returns its argument. */
   update(change: (record: HaltRecord | undefined) => HaltRecord | undefined): Promise<StoredHalt>;
-  /** Tailnet addresses of the gateways whose health checks pass. */
+  /** Returns the tailnet addresses of the gateways whose health checks pass. */
   listHealthyGateways(): Promise<readonly string[]>;
 }
 

@@ -8,9 +8,9 @@ import type { AppDatabase, Gateway } from "./access";
 import type { HaltStore } from "./halt-store";
 import type { GatewayState, KillSwitchState } from "./state";
 
-/** With five clients, the last one starts after two seconds. */
+/** Delay before trying the next kill switch client. With five clients, the last one starts after two seconds. */
 const HEDGE_AFTER = Duration.ms(500);
-/** SSH gives up on a node that is down before that. */
+/** Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
 export const firstLine = (error: unknown): string => errorMessage(error).split("\n")[0];
@@ -21,14 +21,18 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
     const { trading, inFlight } = await gateway.read();
     return { node, state: trading, inFlight };
   } catch (error) {
-    // Unreachable from this machine is not enough: users may still reach it.
+    // A gateway counts as down only if Consul also reports it unhealthy. Users may still reach a gateway that this
+    // machine cannot.
     const healthy = error instanceof Unreachable ? await store.listHealthyGateways().catch(() => undefined) : undefined;
     const isDown = healthy !== undefined && !healthy.includes(tailnetAddress);
     return { node, state: isDown ? "down" : "unknown", inFlight: 0, error: firstLine(error) };
   }
 }
 
-/** @param interruptedAfter age from which a pending order counts as interrupted instead of in flight. @default never */
+/**
+ * Reads, enables or clears a database's kill switch, and returns its state.
+ * @param interruptedAfter age from which a pending order counts as interrupted instead of in flight. @default never
+ */
 export async function applyToKillSwitch(
   { name: database, clients }: AppDatabase,
   action: KillSwitchAction,

@@ -10,24 +10,30 @@ import { applyToKillSwitch, firstLine, readGateway } from "./layers";
 import type { GatewayState, KillSwitchState, TradingState } from "./state";
 
 export interface Timeouts {
-  /** How long the kill switch waits for Consul's record, which names an earlier halt. */
+  /**
+   * How long to wait for Consul's record before setting the kill switch. The record may hold an earlier halt's time and
+   * reason.
+   */
   readonly consulHeadStart: Duration;
-  /** A gateway follows Consul within a second, and Consul notices a lost node within about ten. */
+  /**
+   * How long to wait for a gateway to change state. A gateway follows Consul within a second, and Consul detects a lost
+   * node in about ten.
+   */
   readonly gateway: Duration;
 }
 
 const TIMEOUTS: Timeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
 /**
- * A lost node's trades stay "placed" for ever, and a request to it stays in the other gateway for 20 minutes.
- * An API that runs finishes an order in about a second.
+ * Age at which a pending order counts as interrupted while a node is down. A lost node's trades stay "placed" forever,
+ * and the other gateway holds a request to it for 20 minutes. A running API finishes an order in about a second.
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
 export interface HaltOptions {
   /** How long to wait for orders in flight. */
   readonly wait: Duration;
-  /** Gets a line as soon as a part of the halt is in effect. */
+  /** Prints a progress message as soon as a part of the halt takes effect. */
   readonly say: (line: string) => void;
   readonly timeouts?: Timeouts;
 }
@@ -53,7 +59,10 @@ function toState(
   };
 }
 
-/** @param known Consul's record, if the caller has read it */
+/**
+ * Reads the state of the halt from Consul, the gateways and the kill switches.
+ * @param known Consul's record, if the caller has already read it
+ */
 export async function readTrading(access: TradingAccess, known?: ConsulResult): Promise<TradingState> {
   const consul = known ?? (await settle(access.store.read()));
   const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
@@ -73,7 +82,7 @@ export async function readTradingIfHalted(access: TradingAccess): Promise<Tradin
   return "error" in consul || consul.record?.state === "halted" ? readTrading(access, consul) : undefined;
 }
 
-/** Sets both layers at once. An earlier halt keeps its time and reason. */
+/** Halts trading at the gateways and the kill switch concurrently. An existing halt keeps its time and reason. */
 export async function haltTrading(access: TradingAccess, wanted: Halt, options: HaltOptions): Promise<TradingState> {
   const storing = settle(
     access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...wanted })),
@@ -103,14 +112,16 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
       await draining;
       // Without Consul, the switch's reason is the only record from which the guardian can complete the halt.
       const unrecorded = "error" in (await storing) && !parseSwitchReason(first.reason);
-      // Enabled at each check: a save that passed a gateway can clear the switch, and an order can trip the circuit breaker.
+      // Re-enable the switch on every poll. A configuration save that already passed a gateway can clear it, and an
+      // order can trip the circuit breaker.
       return awaitOrders(await enable(unrecorded), enable, options);
     }),
   );
 
   const consul = await storing;
   const enabled = states.find(({ state }) => state === "on");
-  // If Consul was slow, it shows only now that legacy shares the database, so that its stopped API is no missing layer.
+  // A slow Consul may reveal only now that legacy shares the database. Legacy's stopped API must then not count as a
+  // missing layer.
   const isShared = "dataMoved" in consul && consul.dataMoved;
   return toState(consul, await draining, isShared && enabled ? [enabled] : states);
 }
@@ -146,7 +157,7 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
 }
 
 /**
- * Ends the halt in Consul first: in the other order, the guardian would turn the kill switch on again.
+ * Resumes trading. Ends the halt in Consul first, because the guardian would otherwise turn the kill switch on again.
  * @throws UserError if nothing was changed
  */
 export async function resumeTrading(access: TradingAccess, now: Date, timeouts?: Timeouts): Promise<TradingState> {
@@ -167,7 +178,7 @@ export async function resumeTrading(access: TradingAccess, now: Date, timeouts?:
   const stored = await access.store
     .update((record) => {
       const halt = findHalt(record, reasons);
-      // Later than every halt that was seen, even if another machine's clock is ahead.
+      // The resume time must not precede any observed halt, even if another machine's clock is ahead.
       const times = [now.toISOString(), halt?.since, ...reasons.map((reason) => findHalt(undefined, [reason])?.since)];
       return halt ? { state: "resumed", ...halt, resumedAt: times.filter(Boolean).sort().at(-1)! } : record;
     })

@@ -1,4 +1,7 @@
-/** The observed state of a halt's two layers, and the verdict on it. Pure. */
+/**
+ * Types for the observed state of a trading halt's two layers, and pure functions that derive verdicts and exit codes
+ * from it.
+ */
 import type { Halt } from "../../runtime/guardian/halt-record.mjs";
 import { EXIT } from "../command/exit-codes";
 
@@ -7,9 +10,11 @@ export const EXIT_PARTIAL = 4;
 
 export interface GatewayState {
   readonly node: string;
-  /** "down": unreachable, and unhealthy in Consul. It reads the halt from there when it starts. */
+  /**
+   * "down" means unreachable and also unhealthy in Consul. Such a gateway reads the halt from Consul when it restarts.
+   */
   readonly state: "halted" | "open" | "down" | "unknown";
-  /** Requests that may open a position. */
+  /** Number of requests in flight that may open a position. */
   readonly inFlight: number;
   readonly error?: string;
 }
@@ -19,15 +24,18 @@ export interface KillSwitchState {
   /** "unused": the app has stored no configuration there, as on the platform before the data move. */
   readonly state: "on" | "off" | "unused" | "unknown";
   readonly reason: string | null;
-  /** Live orders that the exchange has not answered or filled. */
+  /** Number of live orders that the exchange has not acknowledged or filled. */
   readonly inFlight: number;
-  /** Live orders whose API was lost with its node. The app does not know whether they reached the exchange. */
+  /**
+   * Number of live orders whose API allocation was lost with its node. The app does not know whether they reached the
+   * exchange.
+   */
   readonly interrupted?: number;
   readonly error?: string;
 }
 
 export interface TradingState {
-  /** Absent if none was ordered, or its record cannot be read. */
+  /** The halt in effect. Absent if no halt was requested, or its record cannot be read. */
   readonly halt?: Halt;
   /** The record in Consul, which the gateways follow. */
   readonly consul: { readonly state: "halted" | "open" | "unknown"; readonly error?: string };
@@ -35,7 +43,10 @@ export interface TradingState {
   readonly killSwitches: readonly KillSwitchState[];
 }
 
-/** "partial": some part stops orders, and another does not or could not be checked. */
+/**
+ * Overall state of trading. "partial" means that one component stops orders, while another does not or could not be
+ * checked.
+ */
 export type Verdict = "halted" | "open" | "partial" | "unknown";
 
 function combine(parts: readonly Verdict[]): Verdict {
@@ -55,11 +66,14 @@ export function judgeKillSwitches({ killSwitches }: TradingState): Verdict {
 
 export function judgeTrading(state: TradingState): Verdict {
   const verdict = combine([judgeGateways(state), judgeKillSwitches(state)]);
-  // A halt that is stored, and that no layer shows yet.
+  // A recorded halt counts as partial until every layer enforces it.
   return state.halt && verdict !== "halted" ? "partial" : verdict;
 }
 
-/** A request in a gateway does not count: it has either stored its trade, which does, or still has to pass the kill switch. */
+/**
+ * Returns whether any database has orders in flight. Requests in a gateway do not count: each has either stored its
+ * trade, which is counted, or must still pass the kill switch.
+ */
 export function hasOrdersInFlight({ killSwitches }: TradingState): boolean {
   return killSwitches.some(({ inFlight }) => inFlight > 0);
 }

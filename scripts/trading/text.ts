@@ -27,7 +27,7 @@ export function formatHeadline(state: TradingState): string {
   }[judgeTrading(state)];
 }
 
-/** Names the layers that were not seen to stop orders. */
+/** Returns the names of the layers that were not confirmed to stop orders. */
 export function listMissingLayers(state: TradingState): string[] {
   return [
     ...(judgeGateways(state) === "halted" ? [] : ["the gateway"]),
@@ -71,7 +71,7 @@ function adviseOnPartialHalt(state: TradingState): string[] {
   ];
 }
 
-/** For a kill switch that is on although no halt is in force. */
+/** Returns advice for a kill switch that is on although no halt is in effect. */
 function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
   const enabled = killSwitches.filter(({ state }) => state === "on");
   return enabled.length > 0 && enabled.every(({ reason }) => !parseSwitchReason(reason))

@@ -1,39 +1,47 @@
-/** Who may run the worker, who runs it, and if nobody, why. Pure: takes what was seen, and returns text for people and one verdict. */
+/**
+ * Determines which side may run the worker, which side runs it, and why if neither does. Pure functions that turn a
+ * lease observation into a verdict and its explanation.
+ */
 import { JOBS } from "../../contracts/services";
 import type { LeaseSeen, WorkerSeen } from "./read-lease";
 import { SIDES, type Side } from "../systems/sides";
 
-/** The next commands, as they are typed in this environment. */
+/** Command lines to suggest to the operator, formatted for the current environment. */
 export interface Commands {
   readonly status: string;
   readonly why: string;
   readonly deploy: string;
-  /** @param stated what the caller states by an option; only for nomad */
+  /**
+   * Returns the `lease give` command for a side.
+   * @param stated adds the flag that confirms that legacy's worker is stopped; only for "nomad"
+   */
   give(side: Side, stated?: { readonly legacyWorkerStopped: true }): string;
-  /** On the legacy host, which worker runs there: nothing is printed when none does. */
+  /** Command that lists the worker processes on the legacy host. It prints nothing if none is running. */
   readonly seeLegacy: string;
-  /** On the legacy host. */
+  /** Command that starts the worker on the legacy host. */
   readonly startLegacy: string;
-  /** On the legacy host: ends the worker that its pid file names. */
+  /** Command that stops the worker on the legacy host, by default through its PID file. */
   readonly stopLegacy: string;
 }
 
 /**
- * held: one holder, of the side that the owner key names.
- * unleased: legacy owns it, and its one worker runs without the lease, as before a cutover.
- * two: a legacy worker runs without the lease beside another one, or while it may not.
- * starting, ending: that holder's worker does not run yet, or not for long.
- * handing-over: its holder took it under an earlier owner.
- * unrenewed: held by a session that no worker claims.
+ * Assessment of the worker lease:
+ * - held: the side that the owner key names holds the lease.
+ * - unleased: legacy is the owner, and its single worker runs without the lease, as before a cutover.
+ * - two: a legacy worker runs without the lease, alongside another worker or while legacy is not the owner.
+ * - starting, ending: the holder's worker has not started yet, or is stopping.
+ * - handing-over: the holder acquired the lease under a previous owner.
+ * - unrenewed: the lease's session belongs to no registered worker.
+ * - nobody: the lease is free.
  */
 export type LeaseVerdict =
   "held" | "unleased" | "two" | "starting" | "ending" | "handing-over" | "unrenewed" | "nobody";
 
 export interface LeaseHolder {
   readonly session: string;
-  /** Undefined when nothing says it. */
+  /** The side that holds the lease, or undefined if it cannot be determined. */
   readonly side: Side | undefined;
-  /** Nomad's allocation, when it says itself that the session is its own. */
+  /** The Nomad allocation that reports this session as its own, if any. */
   readonly worker:
     | {
         readonly allocation: string;
@@ -49,11 +57,11 @@ export interface LeaseStatus {
   readonly owner: string | undefined;
   readonly holder: LeaseHolder | undefined;
   readonly verdict: LeaseVerdict;
-  /** Exactly one holder, under the right owner. */
+  /** Whether exactly one worker runs, on the side that the owner key names. */
   readonly well: boolean;
   readonly mayRun: string;
   readonly runs: string;
-  /** What helps; empty when all is well. */
+  /** Suggested next steps. Empty if the lease is healthy. */
   readonly next: readonly string[];
   readonly seen: LeaseSeen;
 }
@@ -68,7 +76,10 @@ export function assessLease(seen: LeaseSeen, commands: Commands): LeaseStatus {
   return { owner: seen.owner?.value, holder, ...judged, well, mayRun: mayRun(seen), seen };
 }
 
-/** A worker without the lease does not read the owner, so a change of owner does not end it. */
+/**
+ * Assesses legacy workers that run without the lease, or returns undefined if none is known. They do not read the owner
+ * key, so changing it does not stop them.
+ */
 function judgeUnleased(
   { unleased, owner, workers }: LeaseSeen,
   holder: LeaseHolder | undefined,
@@ -76,7 +87,7 @@ function judgeUnleased(
 ): Judged | undefined {
   if (!unleased || "problem" in unleased || unleased.length === 0) return undefined;
   const legacys = `the legacy worker, ${unleased.join(", and ")}, without the lease`;
-  // Before the first deploy there is no owner, and nobody else's worker.
+  // Before the first deploy, neither the owner key nor a Nomad worker exists, so legacy counts as the owner.
   if (!holder && unleased.length === 1 && (owner?.value ?? "legacy") === "legacy")
     return { verdict: "unleased", runs: `${legacys}. ${standby(workers)}`, next: [] };
   const other = holder && `${holder.side ? workerOf(holder.side) : "an unknown worker"}, which holds the lease, and `;
@@ -87,7 +98,10 @@ function judgeUnleased(
   };
 }
 
-/** Whether the holder took the lease under the present owner: taking it is one transaction with a check of the owner key. */
+/**
+ * Returns whether the lease was acquired under the current owner. The indexes prove it, because acquisition checks the
+ * owner key in the same transaction.
+ */
 export function takenUnderOwner({ owner, lease }: Pick<LeaseSeen, "owner" | "lease">): boolean {
   return owner !== undefined && lease.session !== undefined && lease.index > owner.index;
 }
@@ -96,7 +110,7 @@ export function sideOf(value: string | undefined): Side | undefined {
   return SIDES.find((side) => side === value);
 }
 
-/** "Nomad's worker", in sentences. */
+/** Returns the name of a side's worker for use in messages, such as "Nomad's worker". */
 export function workerOf(side: Side): string {
   return side === "nomad" ? "Nomad's worker" : "the legacy worker";
 }
@@ -128,7 +142,7 @@ function holderOf(seen: LeaseSeen): LeaseHolder | undefined {
   };
 }
 
-/** The side that a holder wrote down beside its lock: "nomad on server-1 (allocation ...)". */
+/** Parses the side from the description that a holder stores in the lease key: "nomad on server-1 (allocation ...)". */
 function saidSide(who: string | undefined): Side | undefined {
   return sideOf(/^(\w+) on /.exec(who ?? "")?.[1]);
 }
@@ -180,7 +194,7 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
   };
 }
 
-/** What Consul does with a session that nobody renews. */
+/** Describes when an unrenewed session expires, and when the lease becomes free. */
 function ends({ session }: LeaseSeen): string {
   if (session === undefined || typeof session === "string" || "problem" in session)
     return "an unrenewed session expires within twice its TTL, and the lease is free after the lock-delay";
@@ -196,7 +210,7 @@ function unasked({ workers }: LeaseSeen, side: Side | undefined): string {
 function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
   const nobody = (why: string, ...next: string[]): Judged => ({ verdict: "nobody", runs: `nobody: ${why}`, next });
   const { owner, workers, names } = seen;
-  // A free lease does not show that no legacy worker runs without it.
+  // A free lease does not prove that legacy's worker is stopped, because it may run without the lease.
   const give = (side: Side): string =>
     side === "nomad"
       ? `give it to ${workerOf(side)}, once no legacy worker runs (${commands.seeLegacy}): ${commands.give(side, { legacyWorkerStopped: true })}`
@@ -210,7 +224,7 @@ function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
     case undefined:
       return nobody("the lease is free, and no worker is allowed to acquire it", ...SIDES.map(give));
     case "legacy":
-      // Only the wrapper takes the lease; a worker that was started by hand ignores it.
+      // Only the lease wrapper acquires the lease. A manually started worker ignores it.
       return nobody(
         `the lease is free. ${standby(workers)} ${unleasedText(seen)}`,
         `start the legacy worker: ${commands.startLegacy}`,
@@ -244,7 +258,7 @@ function unleasedText({ unleased }: LeaseSeen): string {
     : "No worker runs on the legacy host";
 }
 
-/** What Nomad's allocations do while nobody holds the lease. */
+/** Describes the state of Nomad's worker allocations while the lease is free. */
 function standby(workers: LeaseSeen["workers"]): string {
   if ("problem" in workers || workers.length === 0) return "No Nomad worker is registered.";
   return workers

@@ -1,4 +1,4 @@
-/** `gvfx lease`: who may run the worker, who runs it, and the hand-over from one side to the other. */
+/** `gvfx lease`: shows which side owns and runs the worker, and hands the worker over between legacy and Nomad. */
 import { Argument, Command, Option } from "commander";
 import type { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -21,9 +21,9 @@ import { SIDES, type Side } from "../systems/sides";
 import { alarmOf, textGiven, textLease } from "./text";
 
 export interface LeaseDependencies extends CommandIo {
-  /** @default the environment's */
+  /** Creates the clients for the lease. @default the environment's real clients */
   readonly access?: (connection: Connection) => LeaseAccess;
-  /** Workers without the lease. @default a look at the legacy host's processes */
+  /** Lists the workers that run without the lease. @default inspects the legacy host's processes */
   readonly unleased?: (connection: Connection) => Promise<readonly string[]>;
 }
 

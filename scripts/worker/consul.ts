@@ -1,4 +1,4 @@
-/** The lease's keys, its session and the worker's registrations in Consul. */
+/** Consul client for the lease's keys, its session and the worker's service registrations. */
 import { serviceName } from "../../contracts/services";
 import type { KvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
@@ -13,7 +13,7 @@ export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
   readonly keys: LeaseSources["keys"];
   private readonly consul: ConsulCluster;
 
-  /** @param addresses of several servers, or one; each request goes to the first that answers */
+  /** @param addresses one or more Consul servers; each request goes to the first that responds */
   constructor(
     addresses: readonly string[],
     token: string,
@@ -62,7 +62,7 @@ export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
   }
 
   setOwner(to: Side | "nobody", index: number): Promise<boolean> {
-    // Without flags: a guardian's mark of a roll-back ends with the owner that it set.
+    // Write without KV flags, which clears the rollback marker that the guardian may have set on the owner key.
     return this.consul.compareAndSet(this.keys.owner, to, index);
   }
 }

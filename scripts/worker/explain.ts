@@ -1,4 +1,4 @@
-/** Why the lease could not be looked at: what, why it matters, how to mend it. */
+/** Explains why the worker lease could not be queried, and how to fix it. */
 import { UnexpectedResponse } from "../systems/http";
 import { checkService } from "../systems/service-check";
 import type { LeaseAccess } from "./lease-access";
@@ -7,7 +7,10 @@ import { consulCurlHint } from "../systems/consul/client";
 
 const NEEDED = "the cutover operator's token, which can read both keys and write the owner";
 
-/** @param open the way that was taken; it throws where there is none */
+/**
+ * Returns the message for a failed lease query, with a fix if the cause is recognized.
+ * @param open returns the connection settings that were used, or throws if they are unavailable
+ */
 export async function unasked(
   error: unknown,
   open: () => Pick<LeaseAccess, "address" | "caVariable" | "caGiven">,

@@ -1,8 +1,7 @@
 /**
- * The hand-over of the worker: the owner key changes by check-and-set, the old
- * side sees it within a second and ends, the new side takes the lease. Nothing is
- * started or stopped from here, so it can be interrupted and repeated at any
- * moment: Consul holds the state.
+ * Hands the worker over between legacy and Nomad. The owner key is changed with check-and-set; the old side notices
+ * within a second and stops, and the new side acquires the lease. This code starts and stops nothing, and Consul holds
+ * all state, so a handover can be interrupted and repeated at any time.
  */
 import { Duration } from "../../contracts/units";
 import { assessLease, sideOf, takenUnderOwner, type Commands, type LeaseStatus } from "./assess";
@@ -14,12 +13,21 @@ import { formatElapsed } from "../command/format";
 import type { HeldClaim } from "../procedure/claims";
 import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
 
-/** The old side's grace is 20 s, and a session that nobody renews keeps the lease for 20 s and its lock-delay of 12 s; then the new side's next look. */
+/**
+ * Default handover timeout. It covers the old side's 20 s grace period, the 20 s expiry and 12 s lock-delay of an
+ * unrenewed session, and the new side's next poll.
+ */
 export const GIVE_TIMEOUT = Duration.seconds(60);
-/** Both sides look every second; a look costs Consul's leader one read. */
+/**
+ * Interval for polling the lease during a handover. Both sides poll every second, and each poll costs Consul's leader
+ * one read.
+ */
 export const LOOK_EVERY = Duration.ms(250);
 
-/** Nomad's side needs no such guard: its allocation always waits under the lease. */
+/**
+ * Notice for a handover to legacy. A handover to Nomad needs none, because Nomad's allocation is always in standby
+ * under the lease.
+ */
 const BY_HAND =
   "Nomad's worker stops and releases the lease. " +
   "A legacy worker in standby under the lease then starts automatically. " +
@@ -27,26 +35,36 @@ const BY_HAND =
 
 export interface GiveOptions {
   readonly commands: Commands;
-  /** The caller states that no legacy worker runs outside the lease. Needed when Nomad is given the worker while legacy does not hold the lease; ignored otherwise. */
+  /**
+   * The caller's confirmation that no legacy worker runs without the lease. Required for a handover to Nomad unless
+   * legacy holds the lease; ignored otherwise.
+   */
   readonly legacyWorkerStopped: boolean;
-  /** Keeps others from moving the worker meanwhile; throws when another command does already. @default the caller has a claim */
+  /**
+   * Acquires a claim that keeps other commands from moving the worker, or throws if one already does.
+   * @default none: the caller holds a claim
+   */
   readonly claim?: () => Promise<HeldClaim | undefined>;
-  /** Called before Nomad is given the worker: the caller's statement may be some minutes old. @default no look */
+  /**
+   * Checks for workers without the lease just before a handover to Nomad, because the caller's confirmation may be
+   * minutes old.
+   * @default no check
+   */
   readonly seeUnleased?: SeeUnleased;
-  /** From the change until the new side must have the lease. @default 60 s */
+  /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
   readonly timeout?: Duration;
-  /** Ends the waiting; the key stays as it is then. */
+  /** Stops waiting for the new holder, without reverting the owner key. */
   readonly signal?: AbortSignal;
   /** Receives progress messages. */
   readonly say?: (line: string) => void;
-  /** Milliseconds of a clock that only goes forward. @default performance.now */
+  /** Returns a monotonic time in milliseconds. @default performance.now */
   readonly now?: () => number;
-  /** @default a timer, ended by the signal */
+  /** Waits between polls. @default a timer that the signal ends early */
   readonly wait?: (time: Duration, signal?: AbortSignal) => Promise<void>;
 }
 
 export type GiveResult =
-  /** The new side has it. `changed` is false when the owner was the new side before, by an earlier run. */
+  /** The new side holds the lease. `changed` is false if an earlier run had already set the owner. */
   | {
       readonly outcome: "given";
       readonly changed: boolean;
@@ -55,7 +73,7 @@ export type GiveResult =
       readonly releasedAfterMs: number | undefined;
       readonly status: LeaseStatus;
     }
-  /** Nothing was to be done. */
+  /** The requested side already owned and ran the worker. */
   | { readonly outcome: "already"; readonly status: LeaseStatus }
   /** Nothing was changed: the key does not exist, or another client changed the owner at the same moment. */
   | { readonly outcome: "refused"; readonly why: "no-key" | "changed-meanwhile"; readonly found: string | undefined }
@@ -66,14 +84,14 @@ export type GiveResult =
       readonly found: string;
       readonly status: LeaseStatus;
     }
-  /** Nothing was changed: a legacy worker runs that knows of no lease, and would go on. */
+  /** Nothing was changed: a legacy worker runs without the lease, and would keep running. */
   | {
       readonly outcome: "refused";
       readonly why: "legacy-runs";
       readonly found: string;
       readonly workers: readonly string[];
     }
-  /** The owner is the new side, which did not take the lease in time. */
+  /** The owner key names the new side, but that side did not acquire the lease in time. */
   | {
       readonly outcome: "not-taken";
       readonly changed: boolean;
@@ -88,8 +106,9 @@ export type GiveResult =
   | { readonly outcome: "interrupted"; readonly changed: boolean; readonly from: string };
 
 /**
- * @throws UserError while something else moves the worker
- * @throws Error when Consul could not be asked; whether the owner was changed then is in the key
+ * Makes `to` the worker's owner, and waits until that side holds the lease.
+ * @throws UserError while another command is moving the worker
+ * @throws Error if Consul cannot be queried; the owner key then shows whether it was changed
  */
 export async function giveWorker(sources: LeaseSources, to: Side, options: GiveOptions): Promise<GiveResult> {
   const { commands, say = () => undefined } = options;
@@ -101,7 +120,7 @@ export async function giveWorker(sources: LeaseSources, to: Side, options: GiveO
   say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
   if (side === to && found.well) return { outcome: "already", status: found };
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
-  // An owner that is nomad already was given so by an earlier run, which was asked this.
+  // If Nomad is already the owner, the earlier run that set it has passed this check.
   if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !legacyUnderLease(found))
     return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
   const locks = { claim: side === to ? undefined : options.claim };
@@ -123,7 +142,7 @@ async function handOver(
   else {
     const workers = to === "nomad" ? await unleasedNow(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
-    // Not `options.timeout`: waiting longer for the new side must not delay the page.
+    // Use the default timeout, not `options.timeout`, so that a longer wait does not delay the guardian's page.
     await claim?.beginDowntime(`hand the worker over to ${to}`, GIVE_TIMEOUT);
     const changed = await change(sources, to, owner);
     if (changed !== true) return changed;
@@ -156,11 +175,12 @@ async function change(sources: LeaseSources, to: Side, owner: OwnerKey): Promise
   try {
     if (await sources.setOwner(to, owner.index)) return true;
   } catch (error) {
-    // The write may have succeeded: the key shows it.
+    // The write may have succeeded despite the error. Reading the key below settles it.
     failure = error;
   }
   const { owner: found } = await sources.readKeys();
-  // Also when the first server made the change, and a second one was asked again and refused.
+  // The check-and-set can report failure although it succeeded: one server applied it, and a retry on another was
+  // rejected.
   if (found?.value === to) return true;
   if (failure !== undefined) throw failure;
   return { outcome: "refused", why: "changed-meanwhile", found: found?.value };
@@ -170,7 +190,7 @@ interface Wait extends GiveOptions {
   readonly began: number;
   readonly changed: boolean;
   readonly from: string;
-  /** Session that held the lease before. */
+  /** Session that held the lease before the handover. */
   readonly held: string | undefined;
 }
 
@@ -206,7 +226,7 @@ async function waitForHolder(
       if (keys.owner?.value !== to) return { outcome: "taken-back", from, found: keys.owner?.value };
       onKeys(keys);
       if (takenUnderOwner(keys)) heldAfterMs ??= now() - began;
-      // A holder that did not see another owner in between has kept the lease.
+      // Assess any holder, not only a new one: a holder that never observed the previous owner has kept its lease.
       if (keys.lease.session !== undefined) {
         status = assessLease(await readLease(sources), commands);
         if (status.well)
@@ -214,7 +234,7 @@ async function waitForHolder(
       }
       lastError = undefined;
     } catch (error) {
-      // A change of Consul's leader: the next look may be answered.
+      // Keep polling: the error may be caused by a Consul leader election.
       lastError = error as Error;
     }
     if (now() - began >= timeout.milliseconds)
@@ -243,7 +263,7 @@ async function lastLook(
   );
 }
 
-/** Ends early when the signal does. */
+/** Waits for `time`, or resolves early when the signal is aborted. */
 export function pause(time: Duration, signal?: AbortSignal): Promise<void> {
   return new Promise((done) => {
     const end = (): void => {

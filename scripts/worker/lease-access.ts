@@ -1,4 +1,4 @@
-/** How the operator's machine gets at the lease. */
+/** Connects the operator's machine to the worker lease. */
 import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
 import { quoted } from "../../contracts/shell";
@@ -15,9 +15,11 @@ import type { LeaseSources, WorkerState } from "./sources";
 
 export interface LeaseAccess {
   readonly sources: LeaseSources;
-  /** Of Consul, for sentences. */
+  /** Consul's address, for messages. */
   readonly address: string;
-  /** Where a certificate's authority is taken from, for sentences; the lab has its own. */
+  /**
+   * Environment variable that supplies Consul's CA certificate, for messages. Absent in the lab, which has its own CA.
+   */
   readonly caVariable?: string;
   readonly caGiven: boolean;
 }
@@ -33,7 +35,7 @@ const stateSchema = z.object({
   publicAddressExpected: z.boolean().nullish(),
 });
 
-/** What /state answers. */
+/** Parses the response of a worker's /state endpoint. */
 export function workerState(body: unknown): WorkerState {
   const state = stateSchema.parse(body);
   const { phase, since, reason = null, session = null, remainingMs = null, childPid = null } = state;
@@ -49,7 +51,10 @@ export function workerState(body: unknown): WorkerState {
   };
 }
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Creates the clients that read and change an environment's lease.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
 export function leaseAccess(connection: Connection): LeaseAccess {
   const { addresses, token, transport, caVariable } = connection.consul();
   const consul = new LeaseConsul(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
@@ -68,20 +73,21 @@ export function leaseAccess(connection: Connection): LeaseAccess {
   };
 }
 
-/** The commands that help, as they are typed for an environment. */
+/** Returns the command lines to suggest for an environment's lease problems. */
 export function leaseCommands(env: Environment): Commands {
   const gvfx = gvfxFor(env.name);
   const help = commandHints(env);
   const { pidFiles, commands } = env.legacy;
   const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
-  // Only an interactive login shell has Bun on its PATH. A lab is entered without one.
+  // Only an interactive login shell has Bun on its PATH. Commands in a lab run without a login shell.
   const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoted(commands.startWorker)}`;
   return {
     status: `${gvfx} lease status`,
     why: help.job("gvfx-worker"),
     deploy: help.deployStack("cutover"),
     give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED}` : ""}`,
-    // By the pid file, and by name: the app's own stop forgets the PID before the worker is gone. The brackets keep the shell that asks out of the answer.
+    // `seeLegacy` searches by PID file and by name, because the app's stop script removes the PID before the worker has
+    // exited. Brackets in the name pattern keep the search from matching its own shell.
     startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,

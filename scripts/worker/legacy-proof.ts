@@ -1,21 +1,22 @@
 /**
- * The guard of a hand-over to Nomad. Nomad's worker always runs under the lease; a
- * legacy worker that was started by hand does not. It would go on when the owner
- * changes, Nomad's worker would start beside it, and both would ingest. While legacy
- * holds the lease, the lease ends the legacy worker first. Otherwise an operator has
- * to state that none is left.
+ * Guards a handover to Nomad. Nomad's worker always runs under the lease, but a manually started legacy worker does
+ * not. It would keep running alongside Nomad's worker after the owner changes, and both would ingest. If legacy holds
+ * the lease, the lease stops its worker first. Otherwise, the operator must confirm that no legacy worker is running.
  */
 import type { Commands, LeaseStatus } from "./assess";
 
-/** The option by which an operator states that. */
+/** CLI flag with which the operator confirms that no legacy worker is running. */
 export const LEGACY_STOPPED = "--legacy-worker-stopped";
 
-/** Whether the lease shows that the legacy worker obeys it. Whose lease it is, is known by the owner it was taken under, or by what its holder wrote. */
+/**
+ * Returns whether legacy holds the lease, which proves that its worker obeys the lease. The holder is identified by the
+ * owner at acquisition, or by its description in the lease key.
+ */
 export function legacyUnderLease({ holder }: Pick<LeaseStatus, "holder">): boolean {
   return holder?.side === "legacy";
 }
 
-/** What was refused, why, and both ways to mend it. */
+/** Formats the refusal of a handover to Nomad while a legacy worker might be running, with both possible fixes. */
 export function textUnproven({ runs }: LeaseStatus, commands: Commands): string {
   return [
     `Nothing was changed: the legacy worker does not hold the lease, so the lease cannot show whether one runs. Found: ${runs}.`,

@@ -1,27 +1,41 @@
-/** One look at the lease: keys, session and what the workers say. What does not answer is part of what was seen, but for the keys. */
+/**
+ * Reads the lease's keys, its session and the workers' states. A failure to read the keys throws; other failures are
+ * recorded in the result.
+ */
 import { z } from "zod";
 import type { LeaseKeys, LeaseSources, SessionDetails, WorkerState } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
 
-/** A worker, and what it says of itself or why it could not be asked. */
+/** A registered worker, with either its reported state or the reason why it could not be queried. */
 export type WorkerSeen = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
 
 export interface LeaseSeen extends LeaseKeys {
   readonly names: LeaseSources["keys"];
-  /** Undefined while nobody holds the lease; a text says why it could not be seen. */
+  /** The holder's session, or the reason why it could not be read. Undefined while the lease is free. */
   readonly session: SessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
   readonly workers: readonly WorkerSeen[] | { readonly problem: string };
-  /** Workers on the legacy host without the lease, which nothing in Consul shows; undefined where nobody looked. */
+  /**
+   * Workers on the legacy host that run without the lease, and are therefore invisible in Consul. Undefined if the host
+   * was not checked.
+   */
   readonly unleased?: readonly string[] | { readonly problem: string };
 }
 
-/** @throws Error when the legacy host cannot be looked at */
+/**
+ * Lists the workers on the legacy host that run without the lease.
+ * @throws Error if the host cannot be inspected
+ */
 export type SeeUnleased = () => Promise<readonly string[]>;
 
-/** Keys and session are two requests: a hand-over between them is looked at again. */
+/**
+ * The keys and the session are read in separate requests, so the read is repeated if a handover occurs between them.
+ */
 const LOOKS = 3;
 
-/** @throws Error when the keys cannot be read */
+/**
+ * Reads the current state of the lease and the workers.
+ * @throws Error if the keys cannot be read
+ */
 export async function readLease(sources: LeaseSources, seeUnleased?: SeeUnleased): Promise<LeaseSeen> {
   const [seen, unleased] = await Promise.all([lookAtConsul(sources), seeUnleased && orProblem(seeUnleased)]);
   return { ...seen, ...(unleased ? { unleased } : {}) };

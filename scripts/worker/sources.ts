@@ -1,4 +1,7 @@
-/** What the lease's commands see and change, as an interface: Consul and the workers in earnest, doubles in tests. */
+/**
+ * The interface through which the lease commands read and change state. Consul and the workers implement it, and tests
+ * use doubles.
+ */
 import type { Side } from "../systems/sides";
 import type { RegisteredWorker } from "../systems/connection";
 
@@ -6,22 +9,25 @@ export interface OwnerKey {
   readonly value: string;
   /** Consul's ModifyIndex, for check-and-set. */
   readonly index: number;
-  /** Whether nobody has changed it since it was made. */
+  /** Whether the key is unchanged since its creation. */
   readonly untouched: boolean;
 }
 
 export interface LeaseKey {
-  /** Session that holds it; undefined when it is free. */
+  /** Session that holds the lease, or undefined if the lease is free. */
   readonly session: string | undefined;
-  /** What the holder wrote beside its lock. It may be an earlier one's while nobody holds it. */
+  /**
+   * The holder's description of itself, stored as the key's value. While the lease is free, it may describe a previous
+   * holder.
+   */
   readonly who: string | undefined;
-  /** Consul's ModifyIndex: later than the owner's when it was taken under the owner of now. */
+  /** Consul's ModifyIndex. It exceeds the owner key's index if the lease was acquired under the current owner. */
   readonly index: number;
 }
 
-/** Both keys as the leader had them at one moment. */
+/** The owner and lease keys, from one consistent read on Consul's leader. */
 export interface LeaseKeys {
-  /** Undefined while the key does not exist. */
+  /** The owner key, or undefined if it does not exist yet. */
   readonly owner: OwnerKey | undefined;
   readonly lease: LeaseKey;
 }
@@ -29,36 +35,44 @@ export interface LeaseKeys {
 export interface SessionDetails {
   readonly name: string;
   readonly node: string;
-  /** Seconds without renewal after which Consul may end it; it does at twice that. */
+  /**
+   * Session TTL in seconds. Consul may invalidate an unrenewed session after this time, and does so after twice this
+   * time.
+   */
   readonly ttlSeconds: number;
-  /** Seconds for which nobody can take the lease after the session ended without releasing it. */
+  /** Lock-delay in seconds: how long the lease cannot be acquired after the session ends without releasing it. */
   readonly lockDelaySeconds: number;
 }
 
-/** What the lease program in an allocation says of itself on /state. */
+/** State that an allocation's lease program reports at /state. */
 export interface WorkerState {
   readonly phase: string;
   /** ISO time at which the phase began. */
   readonly since: string;
   readonly reason: string | null;
   readonly session: string | null;
-  /** Until everything is killed, if no renewal succeeds any more. */
+  /** Time until the worker's processes are killed, unless a renewal succeeds. */
   readonly remainingMs: number | null;
-  /** PID of the worker itself, as the lease program sees it; null while none runs. */
+  /** PID of the worker process in the lease program's namespace, or null if it is not running. */
   readonly childPid: number | null;
-  /** By which its orders come, and whether the exchange knows the API key by it; null while nobody tells. Left out where any address will do. */
+  /**
+   * The worker's public address, and whether it is on the exchange's allowlist. Each is null while unknown. Absent if
+   * egress is not restricted.
+   */
   readonly publicAddress?: { readonly address: string | null; readonly expected: boolean | null };
 }
 
 export interface LeaseSources {
   readonly keys: { readonly owner: string; readonly lease: string };
-  /** Both keys in one consistent read. @throws Error when Consul does not say */
+  /** Reads both keys in one consistent read. @throws Error if the Consul request fails */
   readKeys(): Promise<LeaseKeys>;
-  /** "gone": Consul has it no more; "hidden": the token may not read sessions of its node. */
+  /**
+   * Reads a session. Returns "gone" if it no longer exists, or "hidden" if the token cannot read sessions on its node.
+   */
   session(id: string): Promise<SessionDetails | "gone" | "hidden">;
   workers(): Promise<readonly RegisteredWorker[]>;
-  /** @throws Error when it cannot be reached from here */
+  /** Queries a worker's /state endpoint. @throws Error if the worker is unreachable */
   workerState(worker: RegisteredWorker): Promise<WorkerState>;
-  /** Check-and-set. @returns false when the key was changed since `index` */
+  /** Sets the owner key with check-and-set. @returns false if the key has changed since `index` */
   setOwner(to: Side | "nobody", index: number): Promise<boolean>;
 }

@@ -1,19 +1,22 @@
-/** Takes the worker away from its holder, and gives it to nobody: the first half of a roll-back. The second half may need a person. */
+/**
+ * Stops the worker on both sides by setting its owner to "nobody". This is the first half of a rollback; the second
+ * half may need an operator.
+ */
 import type { Duration } from "../../contracts/units";
 import { GIVE_TIMEOUT, LOOK_EVERY, pause, type GiveOptions } from "./give";
 import type { LeaseSources } from "./sources";
 
 export interface TakeOptions extends Pick<GiveOptions, "signal" | "now" | "wait"> {
-  /** From the change until nobody may hold the lease any more. @default 60 s */
+  /** Time allowed from the owner change until the lease is released. @default 60 s */
   readonly timeout?: Duration;
 }
 
 export type TakeResult =
-  /** Nobody holds the lease, and nobody may take it. `from`: the owner before. */
+  /** The lease is free, and no side may acquire it. `from` is the previous owner. */
   | { readonly outcome: "taken"; readonly changed: boolean; readonly from: string; readonly tookMs: number }
-  /** The key does not exist. */
+  /** The owner key does not exist. */
   | { readonly outcome: "no-key" }
-  /** The owner is nobody, and the lease is still held: its worker runs until the lease's own deadline. */
+  /** The owner is "nobody", but the lease is still held. The holder's worker runs until the lease's own deadline. */
   | {
       readonly outcome: "still-held";
       readonly changed: boolean;
@@ -25,7 +28,11 @@ export type TakeResult =
   | { readonly outcome: "set-again"; readonly found: string | undefined }
   | { readonly outcome: "interrupted"; readonly changed: boolean };
 
-/** @throws Error when Consul cannot be asked, or the owner keeps changing; whether it was changed then is in the key */
+/**
+ * Sets the owner to "nobody", and waits until the lease is released.
+ * @throws Error if Consul cannot be queried or the owner keeps changing; the owner key then shows whether it was
+ * changed
+ */
 export async function takeWorker(
   sources: LeaseSources,
   { timeout = GIVE_TIMEOUT, signal, now = () => performance.now(), wait = pause }: TakeOptions = {},
@@ -35,7 +42,7 @@ export async function takeWorker(
   if (!owner) return { outcome: "no-key" };
   const from = owner.value;
   const changed = from !== "nobody";
-  // By check-and-set, repeated for each new owner: the worker is taken away from every side.
+  // Retry the check-and-set if another client changes the owner, because no side may keep the worker.
   for (let key = owner; key.value !== "nobody";) {
     if (signal?.aborted) return { outcome: "interrupted", changed: false };
     if (now() - began >= timeout.milliseconds)
@@ -55,7 +62,7 @@ export async function takeWorker(
       if (lease.session === undefined) return { outcome: "taken", changed, from, tookMs: now() - began };
       lastError = undefined;
     } catch (error) {
-      // A change of Consul's leader: the next look may be answered.
+      // Keep polling: the error may be caused by a Consul leader election.
       lastError = error as Error;
     }
     if (now() - began >= timeout.milliseconds)

@@ -1,14 +1,14 @@
-/** The lease's status and a hand-over's result, for people. */
+/** Formats the lease's status and a handover's result for the operator. */
 import { workerOf, type Commands, type LeaseStatus } from "./assess";
 import { formatTable, formatElapsed } from "../command/format";
 import type { GiveResult } from "./give";
 import { LEGACY_STOPPED, textUnproven } from "./legacy-proof";
 import { SIDES, type Side } from "../systems/sides";
 
-/** What an operator must know before anything else. */
+/** Returns a warning headline if two workers or no worker is running, and otherwise undefined. */
 export function alarmOf({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
   if (verdict === "two") return "TWO WORKERS RUN, or one runs that is not allowed to:";
-  // Before a cutover the legacy worker runs without the lease, and its host may not be for everybody to look at.
+  // Before a cutover, legacy's worker runs without the lease, and this operator may lack access to its host to see it.
   const mayRunUnseen = owner === undefined || (owner === "legacy" && (!unleased || "problem" in unleased));
   return verdict === "nobody" && !mayRunUnseen ? "NO WORKER RUNS:" : undefined;
 }
@@ -75,7 +75,7 @@ function workerRows({ workers }: LeaseStatus["seen"]): [string, string][] {
   });
 }
 
-/** @param to the side that it was to be given to */
+/** Formats the result of a handover. @param to the side that was to receive the worker */
 export function textGiven(result: GiveResult, to: Side, commands: Commands): string {
   const other = SIDES.find((side) => side !== to)!;
   const back = `${commands.give(other)}${other === "nomad" ? ` (with ${LEGACY_STOPPED}, once no legacy worker runs)` : ""}`;
