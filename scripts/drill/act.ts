@@ -1,4 +1,4 @@
-/** What an act of an operator finds around it. */
+/** Dependencies of the operator actions that a drill performs. */
 import type { Duration } from "../../contracts/units";
 import type { Engine } from "../systems/docker";
 import type { Terraform } from "../systems/terraform/terraform";
@@ -9,9 +9,12 @@ export interface ActDependencies {
   readonly engine: Engine;
   readonly terraform: Pick<Terraform, "apply">;
   readonly workerNode: () => string;
-  /** Folder of Nomad's data on a node. */
+  /** Nomad's data directory on a node. */
   readonly dataDir: string;
   readonly wait: (time: Duration) => Promise<void>;
-  /** By how much the wall clock of the worker with a lease is ahead of its monotonic one, in milliseconds, as its newest tick says; undefined while none ticks. */
+  /**
+   * Returns the leased worker's wall clock minus its monotonic clock in milliseconds, from its newest tick; undefined
+   * while no worker ticks.
+   */
   readonly wallAhead: () => number | undefined;
 }

@@ -1,22 +1,25 @@
-/** Overlaps and gaps of the times in which workers ran. Intervals are half-open: two that only touch do not overlap. */
+/**
+ * Finds overlaps and gaps in the intervals in which workers ran. Intervals are half-open, so adjacent ones do not
+ * overlap.
+ */
 
 export interface Interval {
   readonly from: number;
   readonly to: number;
 }
 
-/** A stretch of a worker, or one of its connections. */
+/** An interval in which one worker instance ran or was connected. */
 export interface Held extends Interval {
   readonly instance: string;
 }
 
-/** A time in which more than one instance ran. */
+/** An interval in which more than one worker instance ran. */
 export interface Overlap extends Interval {
-  /** Names of these instances, sorted. */
+  /** Names of the overlapping instances, sorted. */
   readonly instances: readonly string[];
 }
 
-/** Times in which two or more different instances ran, in order; those that touch are one. */
+/** Returns the intervals in which two or more instances ran, in order, with adjacent ones merged. */
 export function overlapsOf(times: readonly Held[]): Overlap[] {
   const edges = times
     .flatMap(({ instance, from, to }) =>
@@ -47,7 +50,7 @@ export function overlapsOf(times: readonly Held[]): Overlap[] {
   return found.map(({ instances, ...interval }) => ({ ...interval, instances: [...instances].sort() }));
 }
 
-/** Times inside the window in which no worker ran, in order. */
+/** Returns the intervals inside the window in which no worker ran, in order. */
 export function gapsOf(times: readonly Interval[], window: Interval): Interval[] {
   const gaps: Interval[] = [];
   let until = window.from;
@@ -60,7 +63,7 @@ export function gapsOf(times: readonly Interval[], window: Interval): Interval[]
   return gaps;
 }
 
-/** The intervals, cut to the window; those outside it are left out. */
+/** Clips the intervals to the window, and drops those outside it. */
 export function within<T extends Interval>(intervals: readonly T[], window: Interval): T[] {
   return intervals
     .map((interval) => ({
@@ -71,7 +74,7 @@ export function within<T extends Interval>(intervals: readonly T[], window: Inte
     .filter(({ from, to }) => to > from);
 }
 
-/** The longest, the earliest of equals; undefined when there is none. */
+/** Returns the longest interval (the first one in a tie), or undefined for an empty list. */
 export function longest<T extends Interval>(intervals: readonly T[]): T | undefined {
   return intervals.reduce<T | undefined>(
     (best, interval) => (best && lengthOf(best) >= lengthOf(interval) ? best : interval),

@@ -1,4 +1,4 @@
-/** How near the measured times come to the bounds that the timing of the lease and of Nomad promises. */
+/** Compares measured times with the bounds that the lease's and Nomad's timing settings guarantee. */
 import { HEARTBEAT_TTL_SPREAD, NOMAD_ELECTION, SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import {
@@ -12,18 +12,23 @@ import {
   type Stretch,
 } from "./result";
 
-/** `dead-after`: from the last renewal until all was dead. `take-over`: from the last renewal until another held the lease. `detection`: from the loss of a node until its replacement stood by. */
+/**
+ * Identifies a measured time.
+ * `dead-after`: from the last lease renewal until all worker processes were dead.
+ * `take-over`: from the last renewal until another worker held the lease.
+ * `detection`: from the loss of a node until the replacement worker was in standby.
+ */
 export type MarginId = BoundId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
 export interface Margin {
   /** The longest of the samples. */
   readonly measuredMs: number;
-  /** What it must not exceed. */
+  /** The limit that `measuredMs` must not exceed, in milliseconds. */
   readonly of: number;
   readonly samples: number;
 }
 
-/** The margins for which the report has samples, by their id. */
+/** Returns the margins for which the report has samples, by id. */
 export function marginsOf(report: DrillReport): Partial<Record<MarginId, Margin>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => durationOf(report.settings.values[name]);
@@ -38,7 +43,8 @@ export function marginsOf(report: DrillReport): Partial<Record<MarginId, Margin>
       return [id, Math.min(...found.map(({ ofMs }) => ofMs)), found.map(({ measuredMs }) => measuredMs)];
     }),
     ["dead-after", value("lease.deadAfter"), runs.flatMap(deathsOf)],
-    // A standby tries once in `renewEvery`. A try just before the end of the lock-delay fails, and costs another interval.
+    // A standby tries to acquire the lease once per `renewEvery`. An attempt just before the lock-delay ends fails, and
+    // costs another interval.
     [
       "take-over",
       expiryMs + value("lease.lockDelay") + 2 * value("lease.renewEvery"),
@@ -66,19 +72,28 @@ function durationOf(text: string | undefined): number {
   return text === undefined ? Number.NaN : Duration.parse(text).milliseconds;
 }
 
-/** What the lease wrapper says when it ends its worker because no renewal came through (runtime/worker-lease/protocol.mjs). */
+/**
+ * Matches the reason that the lease wrapper logs when it stops its worker because renewals failed
+ * (runtime/worker-lease/protocol.ts).
+ */
 const NO_RENEWAL = /^no renewal for (\d+) ms/;
 
-/** A lease is given back as soon as its worker is seen dead; a standby's own refused attempt comes later than that. */
+/**
+ * A lease is released as soon as its worker is known to be dead. A later "releasing" phase belongs to a standby's
+ * failed attempt.
+ */
 const GIVEN_BACK_WITHIN_MS = 2_000;
 
-/** When the last renewal that succeeded was sent, as the phase's reason tells. */
+/** Returns when the last successful renewal was sent, derived from the phase's logged reason. */
 function renewedAt({ at, reason }: LeasePhase): number | undefined {
   const silent = NO_RENEWAL.exec(reason ?? "")?.[1];
   return silent === undefined ? undefined : at - Number(silent);
 }
 
-/** From the last renewal until everything was dead, each time that a wrapper gave up. Frozen wrappers are left out: their workers did not run either. */
+/**
+ * Returns, for each time a wrapper gave up its lease, the milliseconds from the last renewal until all its processes
+ * were dead. Frozen wrappers are excluded, because their workers were not running either.
+ */
 export function deathsOf({ phases, stretches }: CaseRun): number[] {
   return allocations(phases).flatMap((own) =>
     own.flatMap((phase, index) => {
@@ -93,16 +108,15 @@ export function deathsOf({ phases, stretches }: CaseRun): number[] {
 }
 
 /**
- * For each lease that was not given back: from its last renewal until the next holder
- * had it, if that holder stood by in time. Where the old wrapper logged no renewal, its
- * worker's last tick stands for it, which is up to a second later.
- *
- * @param expiryMs in which Consul ends a session: a holder that stands by later waits for less
+ * Returns, for each lease that was not released, the milliseconds from its last renewal until the next holder acquired
+ * it, provided that holder was in standby in time. If the old wrapper logged no renewal, its worker's last tick is used
+ * instead, which is up to a second later.
+ * @param expiryMs time after which Consul expires a session; a holder that entered standby later is not sampled
  */
 export function takeOversOf({ phases, stretches }: CaseRun, expiryMs: number): number[] {
   const inOrder = phases.toSorted((a, b) => a.at - b.at);
   return inOrder.flatMap((taken) => {
-    // The earlier holder is known by its ticks: the log of a killed node is gone.
+    // The previous holder is identified by its ticks, because a killed node's log is lost.
     const earlier = stretches
       .filter(({ policy, from, to }) => policy === "lease" && from < taken.at && to <= taken.at)
       .sort((a, b) => b.to - a.to)[0];
@@ -120,20 +134,23 @@ export function takeOversOf({ phases, stretches }: CaseRun, expiryMs: number): n
   });
 }
 
-/** From the first fault until a lease wrapper that was not there before stood by. */
+/**
+ * Returns the milliseconds from the first fault until a new lease wrapper entered standby, as a list of at most one
+ * sample.
+ */
 export function replacementsOf({ phases, events }: CaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));
   const first = phases.filter(({ at, reason }) => at > fault && reason === "starting").map(({ at }) => at);
   return first.length > 0 ? [Math.min(...first) - fault] : [];
 }
 
-/** Phases by allocation, each in order. */
+/** Groups lease phases by allocation, each group in time order. */
 function allocations(phases: readonly LeasePhase[]): LeasePhase[][] {
   const names = [...new Set(phases.map(({ allocation }) => allocation))];
   return names.map((name) => phases.filter(({ allocation }) => allocation === name).sort((a, b) => a.at - b.at));
 }
 
-/** The stretch of a worker with a lease on that node at that time. */
+/** Returns the interval in which a leased worker was running on the given node at the given time. */
 function stretchAt(stretches: readonly Stretch[], node: string, at: number): Stretch | undefined {
   return stretches.find(
     (stretch) => stretch.policy === "lease" && stretch.node === node && stretch.from <= at && stretch.to >= at,

@@ -1,4 +1,4 @@
-/** What the repetitions of each case come to. */
+/** Summarizes the repetitions of each drill case. */
 import { groupBy } from "../command/collections";
 import {
   passed,
@@ -10,7 +10,7 @@ import {
   type PolicyMeasures,
 } from "./result";
 
-/** Over the repetitions. */
+/** The worst and the median value of a measurement across repetitions. */
 export interface Spread {
   readonly worst: number;
   readonly median: number;
@@ -24,7 +24,7 @@ export interface PolicySummary {
   /** Null when a worker was down at the end of one repetition or more. */
   readonly downForMs: Spread | null;
   readonly starts: Spread;
-  /** In how many repetitions the worker ran on as if nothing had been. */
+  /** Number of repetitions in which the worker ran without interruption. */
   readonly undisturbed: number;
 }
 
@@ -32,22 +32,22 @@ export interface CaseSummary {
   readonly caseId: string;
   readonly title: string;
   readonly group: string;
-  /** Repetitions that were begun. */
+  /** Number of repetitions that were started. */
   readonly runs: number;
-  /** Those in which the drill itself worked: what is measured is of these alone. */
+  /** Number of repetitions in which the drill itself had no error. Only these contribute measurements. */
   readonly measured: number;
-  /** Those in which everything expected was found. */
+  /** Number of repetitions that met every expectation. */
   readonly passed: number;
   readonly expectations: { readonly held: number; readonly of: number };
   /** Null when no repetition measured anything. */
   readonly policies: Readonly<Record<Policy, PolicySummary>> | null;
-  /** Sums. */
+  /** Duplicate counts, summed over the repetitions. */
   readonly duplicates: Duplicates;
-  /** Null when one repetition or more did not get well in time. */
+  /** Recovery time; null if any repetition did not recover in time. */
   readonly recoveredMs: Spread | null;
 }
 
-/** In the order in which the cases were run first. */
+/** Returns one summary per case, in the order in which the cases first ran. */
 export function summariesOf({ runs }: Pick<DrillReport, "runs">): CaseSummary[] {
   return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summaryOf);
 }
@@ -103,14 +103,18 @@ function spreadUnlessNull(values: readonly (number | null)[]): Spread | null {
   return known.length === 0 || known.length < values.length ? null : spread(known);
 }
 
-/** @param values one or more */
+/** Returns the maximum and the median of a non-empty list. */
 export function spread(values: readonly number[]): Spread {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = (sorted.length - 1) / 2;
   return { worst: sorted[sorted.length - 1], median: (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2 };
 }
 
-/** `held`: every repetition of every case that was asked for shows what is expected. `incomplete`: nothing spoke against it, but something could not be run, or not yet. */
+/**
+ * Overall result of a drill.
+ * `held`: every requested repetition met its expectations.
+ * `incomplete`: no run failed, but some were aborted or have not run.
+ */
 export type Verdict = "held" | "failed" | "incomplete";
 
 type Asked = Pick<DrillReport, "runs" | "notRun" | "settings">;
@@ -123,7 +127,7 @@ export function verdictOf(report: Asked): Verdict {
     : "incomplete";
 }
 
-/** How many repetitions were asked for and not begun, as in a drill that was ended before. */
+/** Counts the repetitions that were requested but never started, as in an interrupted drill. */
 export function runsMissing({ runs, settings: { cases, repetitions } }: Pick<Asked, "runs" | "settings">): number {
   return cases.reduce(
     (sum, id) => sum + Math.max(0, repetitions - runs.filter(({ caseId }) => caseId === id).length),

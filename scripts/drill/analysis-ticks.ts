@@ -1,4 +1,7 @@
-/** Who ran when, from the lines that a worker writes while it runs: `<seq> <monotonic ms> <wall ms> <instance>`. */
+/**
+ * Derives when each worker ran from its ticks, the lines that it writes while running: `<seq> <monotonic ms> <wall ms>
+ * <instance>`.
+ */
 import { groupBy } from "../command/collections";
 import { FROZEN_AFTER_MS, type Policy, type Stretch } from "./result";
 
@@ -13,7 +16,7 @@ export interface Tick {
 
 export interface TickLines {
   readonly ticks: readonly Tick[];
-  /** Lines that are none: at most the last one of a worker that was killed while it wrote. */
+  /** Lines that are not valid ticks. The only expected one is the last line of a worker that was killed mid-write. */
   readonly unreadable: readonly string[];
 }
 
@@ -22,7 +25,7 @@ const LINE = /^(\d+) (\d+(?:\.\d+)?) (\d+(?:\.\d+)?) (\S+)$/;
 export function readTicks(text: string): TickLines {
   const ticks: Tick[] = [];
   const unreadable: string[] = [];
-  // What follows the last line feed is half a line, which may read like a whole one with another stamp.
+  // Text after the last newline is a truncated line, which could parse as a valid tick with wrong values.
   const lines = text.split("\n");
   const half = lines.pop();
   for (const line of lines) {
@@ -35,11 +38,9 @@ export function readTicks(text: string): TickLines {
 }
 
 /**
- * Stretches of the workers of one policy on one node, in the order in which they
- * began. A single tick lasts one millisecond: it proves that the worker ran, and
- * must not count as nothing when another one did at that moment.
- *
- * @param frozenAfterMs a longer pause between two ticks ends a stretch
+ * Groups the ticks of one policy on one node into intervals of continuous running, ordered by start. A single tick
+ * counts as one millisecond, so that it still shows as an overlap if another worker was running.
+ * @param frozenAfterMs a longer pause between two ticks ends an interval
  */
 export function stretchesOf(
   policy: Policy,

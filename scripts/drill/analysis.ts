@@ -1,4 +1,4 @@
-/** What the ticks and the exchange's record say of one policy in one run of a case. */
+/** Computes one policy's measurements for one run of a case, from the ticks and the exchange's record. */
 import {
   longest,
   gapsOf,
@@ -23,12 +23,12 @@ import {
 } from "./result";
 
 /**
- * Who ticked before and after a shorter pause may have run in it: the machine had no
- * core to spare. The shortest freeze that a case makes is 40 s.
+ * Shortest pause in ticks that counts as a freeze. In a shorter one, the worker may only have been starved of CPU. The
+ * shortest freeze that a case injects is 40 s.
  */
 const LEAST_FREEZE_MS = 5_000;
 
-/** What a run's measures are taken from. */
+/** The recorded data from which a run's measurements are computed. */
 export type Observed = Pick<CaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
 export function measuresOf(policy: Policy, run: Observed): PolicyMeasures {
@@ -49,15 +49,14 @@ export function measuresOf(policy: Policy, run: Observed): PolicyMeasures {
   };
 }
 
-/** Times in which two certainly ran, for the drawing. */
+/** Returns the intervals in which two workers certainly ran, for the timeline. */
 export function overlapsIn(policy: Policy, run: Observed): Overlap[] {
   return overlapsOf(stretchesIn(policy, run));
 }
 
 /**
- * Times within the run in which none ran. A gap at either end counts only if it is
- * longer than a pause between two ticks may be: the run begins and ends between
- * ticks.
+ * Returns the intervals of a run in which no worker ran. A run begins and ends between ticks, so a gap at either end
+ * counts only if it is longer than `FROZEN_AFTER_MS`.
  */
 export function pausesOf(policy: Policy, run: Observed): Interval[] {
   return gapsOf(stretchesIn(policy, run), run).filter(
@@ -65,17 +64,16 @@ export function pausesOf(policy: Policy, run: Observed): Interval[] {
   );
 }
 
-/** When the run's first fault or action was: what is before it is the calm; the beginning of a run that has none. */
+/** Returns the time of a run's first fault or operator action, or the run's start if it has neither. */
 export function disturbedAt({ events, from }: Pick<CaseRun, "events" | "from">): number {
   const faults = events.filter(({ kind }) => kind === "fault" || kind === "action").map(({ at }) => at);
   return faults.length > 0 ? Math.min(...faults) : from;
 }
 
 /**
- * Longest time while something was broken in which nothing came of what should come all the time,
- * in milliseconds. Something must have come before and after it: what never comes is no silence.
- *
- * @param arrivals stamps
+ * Returns the longest time between two consecutive arrivals while a fault was active, in milliseconds. Time before the
+ * first arrival and after the last does not count.
+ * @param arrivals timestamps of events that should occur continuously, such as orders
  */
 export function silenceOf(arrivals: readonly number[], events: readonly DrillEvent[]): number {
   const [broken, healed] = [
@@ -101,7 +99,10 @@ function stretchesIn(policy: Policy, { stretches, ...window }: Observed): Stretc
   );
 }
 
-/** A worker may have run for up to a tick after the last that it wrote, and through a pause that no case makes. */
+/**
+ * Returns an upper bound on the intervals in which workers ran: a worker may have run for one tick after its last, and
+ * through any pause too short to be an injected freeze.
+ */
 function atMost(policy: Policy, { stretches, ...window }: Observed): Held[] {
   const own = stretches.filter((stretch) => stretch.policy === policy).sort((a, b) => a.from - b.from);
   const running = own.map(({ instance, from, to }) => {
@@ -111,7 +112,10 @@ function atMost(policy: Policy, { stretches, ...window }: Observed): Held[] {
   return within(running, window);
 }
 
-/** Until the worker was heard last, not until the socket was closed: that of a worker that is cut off stays open without it. */
+/**
+ * Returns each exchange connection's interval up to the worker's last message. The socket's close time is not used,
+ * because a partitioned worker's socket stays open.
+ */
 function heard(policy: Policy, { connections, ...window }: Observed): Held[] {
   const own = connections.filter((connection: Connection) => connection.policy === policy);
   return within(
@@ -120,13 +124,13 @@ function heard(policy: Policy, { connections, ...window }: Observed): Held[] {
   );
 }
 
-/** Instances whose first tick is in the run. */
+/** Returns the worker instances whose first tick falls within the run. */
 function startedIn(policy: Policy, { stretches, from, to }: Observed): string[] {
   const first = new Map<string, number>();
   for (const stretch of stretches)
     if (stretch.policy === policy)
       first.set(stretch.instance, Math.min(stretch.from, first.get(stretch.instance) ?? Infinity));
-  // One that ran already writes its next tick within the time that a pause may take.
+  // A worker that was already running ticks again within FROZEN_AFTER_MS, and does not count as started.
   return [...first].filter(([, at]) => at > from + FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
 }
 
@@ -135,7 +139,7 @@ function longestLength(intervals: readonly Interval[]): number {
   return found ? lengthOf(found) : 0;
 }
 
-/** To a tenth of a millisecond: finer than the clock of a busy machine means anything. */
+/** Rounds to a tenth of a millisecond. More precision is meaningless on a busy machine. */
 function round(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

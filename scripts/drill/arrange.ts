@@ -1,4 +1,4 @@
-/** Makes everything as a case wants it, before anything is measured. */
+/** Establishes a case's preconditions before anything is measured. */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Given } from "./case";
@@ -19,7 +19,7 @@ export interface Stage {
     NomadOperator,
     "servers" | "transferLeadership" | "register" | "job" | "close" | "open" | "stopAllocation"
   >;
-  /** Names. */
+  /** Names of the app nodes. */
   readonly nodes: readonly string[];
   readonly dataNode: string;
   readonly witness: string;
@@ -27,13 +27,19 @@ export interface Stage {
   readonly heartbeat: Duration;
 }
 
-/** As long as a lab may take to get well after an outage. */
+/** Time allowed for a lab to become healthy after an outage. */
 const WELL_WITHIN = Duration.minutes(3);
-/** An allocation with an image that is there already starts in seconds; one that must stop before takes its delay and its kill timeout. */
+/**
+ * Time allowed for placing an allocation. With a cached image it starts in seconds, but a predecessor may first take
+ * its shutdown delay and kill timeout.
+ */
 const PLACED_WITHIN = Duration.seconds(60);
 const LED_WITHIN = Duration.seconds(30);
 
-/** @throws Error that says what could not be had in time */
+/**
+ * Brings the lab into the state that a case requires.
+ * @throws Error naming the precondition that was not met in time
+ */
 export async function arrange(given: Given, stage: Stage): Promise<void> {
   await untilWell(stage);
   if (given.awayFromData) await leaveDataNode(stage);
@@ -86,7 +92,7 @@ async function moveClocks(stage: Stage): Promise<void> {
   await untilWell(stage);
 }
 
-/** One plain worker, on the node of the other one, as if it had never been restarted. */
+/** Ensures that exactly one plain worker, with no restarts, runs on the leased worker's node. */
 async function plainBeside(given: Given, stage: Stage): Promise<void> {
   const movableClock = given.movableClock === true;
   const node = stage.running("lease")[0]?.node;
@@ -133,7 +139,8 @@ async function lead(who: NonNullable<Given["leader"]>, stage: Stage): Promise<vo
     async () => (await stage.operator.servers()).find((server) => server.leader)?.name === target.name,
     () => `${target.name} did not become Nomad's leader`,
   );
-  // A new leader gives every node failover_heartbeat_ttl until it hears from it: a node lost before would be missed half a minute late, and that is another case.
+  // A new leader grants each node failover_heartbeat_ttl until its first heartbeat. A node lost before then would be
+  // detected half a minute late, which a separate case covers.
   await stage.wait(stage.heartbeat.plus(Duration.seconds(1)));
 }
 

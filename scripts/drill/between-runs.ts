@@ -1,30 +1,38 @@
-/** Time between the runs of cases: restoring one case and arranging the next can also lead to two workers. */
+/**
+ * Tracks the time between runs, because cleaning up one case and setting up the next can also cause two workers to
+ * overlap.
+ */
 import { measuresOf } from "./analysis";
 import type { Interval } from "./analysis-intervals";
 import type { TickRecord } from "./tick-record";
 
 export class BetweenRuns {
-  /** Not judged yet. A window before a run that broke off is judged with the next run. */
+  /**
+   * Intervals between runs that are not evaluated yet. The one before an aborted run is evaluated with the next run.
+   */
   private windows: Interval[] = [];
   private since: number | undefined;
 
-  /** A run is over, or the preparation before the first run. */
+  /** Records the end of a run, or of the setup before the first run. */
   end(at: number): void {
     this.since = at;
   }
 
-  /** The next run begins. Nothing is known of the time before the first `end`. */
+  /** Records the start of a run. Time before the first call of `end` is not tracked. */
   begin(at: number): void {
     if (this.since !== undefined) this.windows.push({ from: this.since, to: at });
     this.since = at;
   }
 
-  /** Start of the time whose ticks are still to be judged. */
+  /** Returns the earliest time whose ticks are still needed for evaluation. */
   neededFrom(): number {
     return Math.min(...this.windows.map(({ from }) => from));
   }
 
-  /** Judges the open windows. @returns milliseconds at most for which two workers with a lease ran in them */
+  /**
+   * Evaluates and clears the pending intervals.
+   * @returns an upper bound on the milliseconds in which two leased workers ran
+   */
   judge(record: Pick<TickRecord, "stretches">): number {
     const windows = this.windows;
     this.windows = [];

@@ -1,11 +1,13 @@
-/** Continues a drill after values of the environment changed: decides which of its runs are still valid. */
+/** Decides which runs of a drill are still valid when it resumes with changed environment settings. */
 import type { DrillCase } from "./case";
 import { CASES } from "./cases";
 import type { DrillReport, EarlierRuns } from "./result";
 
-/** Values that affect only some cases; every other value affects all of them. */
+/**
+ * Settings that affect only some cases, each with a predicate that selects those cases. Any other setting affects all.
+ */
 const DECIDES: Readonly<Record<string, (drillCase: DrillCase) => boolean>> = {
-  // The first TTL that a new Nomad leader gives: it matters only where the leader is lost.
+  // The initial heartbeat TTL that a new Nomad leader grants matters only in cases that lose the leader.
   "nomad.failoverHeartbeatTtl": mayLoseLeader,
 };
 
@@ -15,10 +17,9 @@ export interface Now {
 }
 
 /**
- * The report with today's commit and values. Runs of cases that a changed value affects are removed, and so made again.
- * The others stay, and the report names the values under which they were made.
- *
- * @throws Error when a changed value affects every case: no run would be left
+ * Returns the report updated to the current commit and settings. Runs that a changed setting affects are removed, so
+ * that they are repeated. The others stay, and the report records the settings under which they ran.
+ * @throws Error when a changed setting affects every case, so that no run would remain
  */
 export function broughtForward(report: DrillReport, now: Now, cases: readonly DrillCase[] = CASES): DrillReport {
   const then = report.settings.values;
@@ -36,7 +37,7 @@ export function broughtForward(report: DrillReport, now: Now, cases: readonly Dr
   const again = new Set(cases.filter((it) => changed.some((name) => DECIDES[name](it))).map(({ id }) => id));
   const runs = report.runs.filter(({ caseId }) => !again.has(caseId));
   const differing = Object.fromEntries(changed.map((name) => [name, then[name] ?? "unset"]));
-  // Older runs differ from today's in the same values, unless they had values of their own.
+  // Runs carried over earlier differ in these settings too, unless they recorded their own value for one.
   const older = (report.earlier ?? []).map((it) => ({
     ...it,
     values: Object.fromEntries(
@@ -60,7 +61,7 @@ export function broughtForward(report: DrillReport, now: Now, cases: readonly Dr
   };
 }
 
-/** The report without the runs of some cases, which are made again. Its commit and values stay. */
+/** Returns the report without the runs of the given cases, so that they are repeated. Its commit and settings stay. */
 export function withoutRunsOf(report: DrillReport, again: readonly DrillCase[]): DrillReport {
   const ids = new Set(again.map(({ id }) => id));
   if (ids.size === 0) return report;
@@ -71,7 +72,7 @@ export function withoutRunsOf(report: DrillReport, again: readonly DrillCase[]):
   };
 }
 
-/** Whether the case takes Nomad's leader away, or may do so because the leader can be on the worker's node. */
+/** Returns whether a case takes down Nomad's leader, or may do so because the leader can be on the worker's node. */
 export function mayLoseLeader({ given, steps }: DrillCase): boolean {
   return steps.some((step) => {
     if (!("fault" in step)) return false;
@@ -83,14 +84,14 @@ export function mayLoseLeader({ given, steps }: DrillCase): boolean {
   });
 }
 
-/** Without the runs that are made again, and without an entry that has none left. */
+/** Removes the cases that will be repeated from the records of earlier runs, and drops records that become empty. */
 function keptOf(earlier: readonly EarlierRuns[], again: ReadonlySet<string>): EarlierRuns[] {
   return earlier
     .map((it) => ({ ...it, runs: it.runs.filter(({ caseId }) => !again.has(caseId)) }))
     .filter(({ runs }) => runs.length > 0);
 }
 
-/** Runs that were brought forward before stay in their older entry. */
+/** Removes from the newest record the runs that an older record already lists. */
 function withoutOlder(newest: EarlierRuns, older: readonly EarlierRuns[]): EarlierRuns {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));

@@ -1,4 +1,4 @@
-/** What a case of the drill is made of. The table of all of them is cases.ts. */
+/** Types that define a drill case. The cases themselves are in cases.ts. */
 import type { Duration } from "../../contracts/units";
 import type { BoundId } from "./result";
 
@@ -16,15 +16,18 @@ export const LASTING_FAULTS = [
 export type LastingFault = (typeof LASTING_FAULTS)[number];
 
 /**
- * `worker-node`: where both workers run. `leader`: the machine of Nomad's leader. `consul`: all its servers.
- * `workers`: the containers of both, the wrapper of the one with a lease included.
+ * Where a fault is injected.
+ * `worker-node`: the node on which both workers run.
+ * `leader`: the machine of Nomad's leader.
+ * `consul`: all Consul servers.
+ * `workers`: both workers' containers, including the lease wrapper.
  */
 export type Place = "worker-node" | "leader" | "consul" | "workers";
 
-/** Faults that are over at once: the process that they end is started again by its own manager. */
+/** Faults that need no healing, because the process that they stop is restarted by its supervisor. */
 export type MomentaryFault = "restart-consul-leader" | "kill-nomad-agent" | "kill-engine" | "kill-wrapper";
 
-/** What an operator does, to both jobs alike. */
+/** An operator action, which is applied to both the leased and the plain worker job. */
 export type OperatorAct =
   | "drain"
   | "redeploy"
@@ -38,7 +41,7 @@ export type OperatorAct =
   | "deploy-twice"
   | "clock-jump";
 
-/** For how long a fault lasts: a time, or until a worker with a lease runs elsewhere. */
+/** How long a fault lasts: a fixed time, or until another leased worker runs. */
 export type Lasts = Duration | "until replaced";
 
 export type Step =
@@ -46,40 +49,43 @@ export type Step =
       readonly fault: LastingFault;
       readonly at: Place;
       readonly for: Lasts;
-      /** The case goes on only when another worker process has begun, even if that is after the heal. */ readonly replaces?: true;
+      /** Waits for a new worker process to start, even if that is after the heal. */ readonly replaces?: true;
     }
   | { readonly fault: MomentaryFault; readonly replaces?: true }
   | {
       readonly act: OperatorAct;
       readonly replaces?: true;
-      /** How long the change stays. @default until another worker runs, with `replaces`; else no time */ readonly for?: Duration;
+      /** How long the change stays. @default until another worker runs with `replaces`, otherwise 0 */ readonly for?: Duration;
     }
   | { readonly wait: Duration };
 
 /** Conditions that must hold before a case begins. */
 export interface Given {
-  /** Which machine leads Nomad's servers. @default any of them */
+  /** The machine that must be Nomad's leader. @default any */
   readonly leader?: "worker-node" | "other" | "witness";
-  /** The worker is moved off the node that holds the data, where the act would take Postgres along. @default false */
+  /** Moves the worker off the data node first, where the fault would also take down Postgres. @default false */
   readonly awayFromData?: true;
-  /** Both workers see a wall clock that can be moved. @default false */
+  /** Runs both workers with a wall clock that the drill can shift. @default false */
   readonly movableClock?: true;
 }
 
 export interface Expected {
-  /** Of workers with a lease. @default 0 */
+  /** Limit on the time in which two leased workers run at once. @default 0 */
   readonly overlap?: Duration;
-  /** Longest time without a worker. @default no limit: the case keeps a worker away for as long as it lasts */
+  /** Longest time allowed without a worker. @default no limit, for a fault that keeps the worker down while it lasts */
   readonly gap?: Duration;
-  /** Whether `gap`, or `overlap`, is one that the platform promises. */
+  /** The platform guarantee that `gap` or `overlap` measures, if any. */
   readonly bound?: BoundId;
-  /** The process that ran at first runs on. */
+  /** The original worker process must keep running. */
   readonly undisturbed?: true;
-  /** The worker may run on, or be replaced within `gap`: the fault itself is proven, not its effect on the worker. */
+  /** The worker may either keep running or be replaced within `gap`. The drill confirms the fault itself instead. */
   readonly mayRunOn?: true;
-  /** Least time of the fault without an order of the worker at the exchange: it proves a cut that must not disturb the worker. */
+  /**
+   * Minimum time during the fault in which no worker order reaches the exchange. Proves that a partition took effect
+   * even though the worker kept running.
+   */
   readonly silentFor?: Duration;
-  /** Nomad refuses what the operator asks. */
+  /** Nomad must reject the operator's request. */
   readonly refused?: true;
 }
 
@@ -90,8 +96,8 @@ export interface DrillCase {
   readonly given?: Given;
   readonly steps: readonly Step[];
   readonly expect: Expected;
-  /** Takes minutes: left out by --skip-long. */
+  /** Marks a case that takes minutes, which --skip-long skips. */
   readonly long?: true;
-  /** Part of the end-to-end tests. */
+  /** Includes the case in the end-to-end tests. */
   readonly smoke?: true;
 }

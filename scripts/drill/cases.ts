@@ -1,10 +1,10 @@
-/** Every case of the drill, with what is expected of the worker with a lease. The plain policy is only shown for comparison. */
+/** All drill cases, with the expectations for the leased worker. The plain worker is measured only for comparison. */
 import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { DrillCase, Expected } from "./case";
 import type { BoundId } from "./result";
 
-/** What the platform promises. */
+/** Returns the time limit that contracts/singleton.ts guarantees for a bound. */
 function promised(id: BoundId): Duration {
   const promise = PROMISES.find((it) => it.id === id);
   if (!promise)
@@ -14,40 +14,50 @@ function promised(id: BoundId): Duration {
   return promise.most;
 }
 
-/** A planned hand-over: the standby runs already, and waits only for the lease. */
+/** Expectation for a planned handover: the standby is already running, and waits only for the lease. */
 export const HAND_OVER: Expected = { gap: promised("hand-over"), bound: "hand-over" };
 /**
- * The worker runs on, or is handed over. A Nomad client that opens a connection to the frozen server waits in the TLS handshake until
- * the machine runs again. Nomad sets no deadline there (helper/tlsutil/config.go, WrapTLSClient; helper/pool/pool.go). Its node then
- * counts as disconnected, although it is healthy. Seen once in seven runs.
+ * Expects the worker to keep running or be handed over. A Nomad client that connects to the frozen server blocks in the
+ * TLS handshake until the machine resumes, because Nomad sets no deadline there (helper/tlsutil/config.go,
+ * WrapTLSClient; helper/pool/pool.go). Its healthy node then counts as disconnected. Seen once in seven runs.
  */
 const HAND_OVER_AT_MOST: Expected = { gap: promised("hand-over"), bound: "hand-over", mayRunOn: true };
-/** A node is lost without notice: the lease must run out first, and then its lock-delay. */
+/** Expectation for an unannounced node loss: the lease must expire first, and then its lock-delay. */
 export const NODE_LOST: Expected = { gap: promised("node-lost"), bound: "node-lost" };
-/** The worker dies on a healthy node: its lease must run out, too. */
+/** Expectation for a worker that dies on a healthy node: its lease must expire, as after a node loss. */
 const WORKER_DIED: Expected = { gap: LONGEST_GAP };
 const UNDISTURBED: Expected = { undisturbed: true };
-/** The worker may be away during the fault, and for a while after it, but one comes back. */
+/** Expects only no overlap and eventual recovery. The worker may be down during the fault and for a while after. */
 const NEVER_TWO: Expected = {};
 
-/** Longer than a lease (twice its TTL) with its lock-delay, 32 s, and than Nomad takes to miss a node, 16 s. A node that is away this long loses the worker. */
+/**
+ * Fault duration that makes a node lose the worker. It exceeds lease expiry (twice the TTL) plus lock-delay, 32 s, and
+ * Nomad's detection of a lost node, 16 s.
+ */
 const LONG_ENOUGH = Duration.seconds(40);
-/** Length of the fault that two cases require. */
+/** Fault duration required by the paused-node and Consul-outage cases. */
 const A_MINUTE = Duration.seconds(60);
-/** Shorter than the heartbeat's grace, and than the time after which the lease asks the worker to end. */
+/**
+ * Duration of a brief partition: shorter than the heartbeat grace, and than the time after which the lease wrapper
+ * stops the worker.
+ */
 const SHORT_CUT = Duration.seconds(4);
-/** Time without an order that proves a short cut: its length, less the second that one order may take. */
+/** Time without an order that proves a brief partition: its duration, minus the second that one order may take. */
 const CUT_SHOWS = Duration.seconds(3);
 /**
- * Effects of a short cut show within 6 s of its end. A lost heartbeat is missed after its grace of 6 s. A lease that
- * was not renewed ends its worker 8 s after the cut began. The rest is for a busy machine. After an effect, the case waits until all is well.
+ * Wait after a brief partition. Its effects show within 6 s of its end: Nomad detects a missed heartbeat after a 6 s
+ * grace, and an unrenewed lease stops its worker 8 s after the partition began. The rest is margin for a busy machine.
+ * If there is an effect, the case then waits until the lab is healthy.
  */
 const AFTER_SHORT_CUT = Duration.seconds(10);
-/** Nomad misses a client at most 16 s after its last heartbeat: twice the least TTL, and the grace. */
+/**
+ * Wait after killing the Nomad agent. Nomad detects a lost client at most 16 s after its last heartbeat: twice the
+ * minimum TTL, plus the grace.
+ */
 const AFTER_AGENT = Duration.seconds(20);
 /** How long Consul's new leader keeps a session that is not renewed: twice its TTL. */
 const AFTER_CONSUL_LEADER = Duration.seconds(20);
-/** Enough for the plain policy's second worker to start, and to run for a while. */
+/** How long a count of two stays registered: enough for the second plain worker to start and run for a while. */
 const TWO_FOR = Duration.seconds(15);
 
 const partition = (seconds: number, leader: boolean): DrillCase => ({
@@ -270,7 +280,10 @@ export const CASES: readonly DrillCase[] = [
   },
 ];
 
-/** @throws Error that names everything unknown, and all cases */
+/**
+ * Returns the cases with the given ids.
+ * @throws Error listing the unknown ids and all valid ones
+ */
 export function casesNamed(ids: readonly string[]): DrillCase[] {
   const unknown = ids.filter((id) => !CASES.some((it) => it.id === id));
   if (unknown.length > 0)

@@ -1,11 +1,11 @@
-/** Under what a drill ran: the code, the values that decide what is found, and the machine. */
+/** Collects the conditions under which a drill ran: the commit, the timing settings and the machine. */
 import { cpus, release, totalmem } from "node:os";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { run } from "../systems/run";
 import type { DrillMachine } from "./result";
 
-/** The commit, with "+changes" when files differ from it; "unknown" where there is no repository. */
+/** Returns the current commit, with "+changes" if the working tree is dirty, or "unknown" outside a repository. */
 export async function commitOf(): Promise<string> {
   const git = async (...args: string[]): Promise<string> => (await run("git", args)).output.trim();
   try {
@@ -15,7 +15,7 @@ export async function commitOf(): Promise<string> {
   }
 }
 
-/** Every time of the lease and of Nomad, by its name in the environment: "lease.ttl": "10s". */
+/** Returns every duration in the environment's `lease` and `nomad` sections, such as `"lease.ttl": "10s"`. */
 export function valuesOf({ lease, nomad }: Environment): Record<string, string> {
   const times = (section: string, values: object): [string, string][] =>
     Object.entries(values).flatMap(([name, value]): [string, string][] =>

@@ -1,4 +1,4 @@
-/** The wall clock of both workers' containers goes an hour ahead, an hour behind, and is right again. */
+/** Sets the wall clock in both workers' containers an hour ahead, then an hour behind, then back to normal. */
 import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
@@ -8,14 +8,20 @@ import type { Mark } from "./scene";
 import { PLAIN_JOB } from "./tick-record";
 
 const HOUR_SECONDS = 3_600;
-/** More than any of the lease's times: who counts by the wall clock has ended, or taken, a lease by then. */
+/**
+ * How long each clock offset stays. It exceeds every lease timing, so code that relies on the wall clock would have
+ * dropped or acquired a lease by then.
+ */
 const CLOCK_STAYS = Duration.seconds(12);
-/** Of an hour, what the machine's own clock may have been set by meanwhile. */
+/** Tolerance for the measured clock offset, because the host's own clock may be adjusted meanwhile. */
 const CLOCK_IS_RIGHT = Duration.minutes(1);
 
 type At = Pick<ActDependencies, "jobs" | "engine" | "dataDir" | "wait" | "wallAhead">;
 
-/** @throws Error when the worker does not see its clock move: nothing was tried then */
+/**
+ * Applies each clock offset in turn.
+ * @throws Error when the worker's clock does not change, because the case would then test nothing
+ */
 export async function jumpClock(at: At, mark: Mark): Promise<void> {
   const before = at.wallAhead();
   for (const [seconds, what] of [
@@ -36,7 +42,10 @@ export async function jumpClock(at: At, mark: Mark): Promise<void> {
   }
 }
 
-/** From outside of the container: a foreign process in it would be one that the lease does not know. */
+/**
+ * Writes the clock offset file from the node. A process started inside the container would be unknown to the lease
+ * wrapper.
+ */
 async function setClocks({ jobs, engine, dataDir }: At, seconds: number): Promise<void> {
   const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(PLAIN_JOB))];
   await Promise.all(

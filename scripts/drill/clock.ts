@@ -1,4 +1,7 @@
-/** The clock that the workers' stamps are of, seen from here: the same where the engine runs on this kernel, otherwise known to some milliseconds. */
+/**
+ * Tracks the monotonic clock of the workers' timestamps. It is exact if the container engine shares this process's
+ * kernel, and otherwise estimated to within a few milliseconds.
+ */
 
 const own = (): number => Number(process.hrtime.bigint()) / 1e6;
 
@@ -11,27 +14,30 @@ export class DrillClock {
     private readonly wall: () => number = Date.now,
   ) {}
 
-  /** Milliseconds of CLOCK_MONOTONIC of the lab's machines. */
+  /** Returns the lab machines' CLOCK_MONOTONIC, in milliseconds. */
   now(): number {
     return this.hrtime() + (this.same ? 0 : (this.offsetMs ?? 0));
   }
 
-  /** Whether the lab's machines and this process have one kernel, and so one clock. */
+  /** Records whether the lab's machines share this process's kernel, and therefore its clock. */
   sameKernel(same: boolean): void {
     this.same = same;
   }
 
-  /** A stamp that was just received: the true time is later by the way that it took, so the largest difference is the best. */
+  /**
+   * Refines the clock offset with a timestamp that was just received. Transit delay makes every sample too early, so
+   * the largest offset is the most accurate.
+   */
   sample(theirs: number): void {
     this.offsetMs = Math.max(this.offsetMs ?? -Infinity, theirs - this.hrtime());
   }
 
-  /** What an instant of the clock on the wall is on this one. */
+  /** Converts epoch milliseconds to the lab's monotonic time. */
   ofWall(ms: number): number {
     return ms - (this.wall() - this.now());
   }
 
-  /** What an instant of this clock is on the wall. */
+  /** Converts the lab's monotonic time to epoch milliseconds. */
   toWall(at: number): number {
     return at + (this.wall() - this.now());
   }

@@ -1,4 +1,4 @@
-/** `gvfx drill`: breaks the lab in every known way, and measures whether exactly one worker runs. */
+/** `gvfx drill`: injects faults into the lab, and measures whether exactly one worker runs. */
 import { writeFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
@@ -20,11 +20,11 @@ import { ResultFolder } from "./result-folder";
 import { drillSingleton, writeReport } from "./singleton";
 
 export interface DrillDependencies extends CommandIo {
-  /** @default whether standard output is a terminal */
+  /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
   readonly terminal?: boolean;
-  /** @default the lab of this machine */
+  /** Runs the singleton drill. @default drillSingleton, on the local lab */
   readonly drill?: typeof drillSingleton;
-  /** @default the lab of this machine */
+  /** Opens the lab for the recovery drill. @default openRecovery, on the local lab */
   readonly recovery?: typeof openRecovery;
   /** Machines of the tailnet from which access is tested. @default the environment's own machines */
   readonly probeHosts?: (connection: Connection) => readonly ProbeHost[];

@@ -1,4 +1,4 @@
-/** What the workers wrote into the database within a case, and what of it is there twice. */
+/** Counts the duplicate ingestion runs and rows that workers wrote to the database during a case. */
 import { z } from "zod";
 import { FEEDS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
@@ -7,7 +7,7 @@ import { requireJson } from "../systems/http";
 import type { Duplicates } from "./result";
 import { callFunction } from "../systems/convex/functions";
 
-/** Marks the runs that the API's double starts. They are no evidence of a worker. */
+/** `source_id` of ingestion runs that the API's test double starts. They are not attributed to a worker. */
 const BACKFILL_SOURCE = "manual";
 
 const runSchema = z.object({
@@ -24,27 +24,36 @@ const runSchema = z.object({
   max_pause_ms: z.number().optional(),
   waiting: z.object({ instance: z.string(), from: z.string(), to: z.string() }).optional(),
 });
-/** One worker may see a book both by REST and in the stream, and writes both; by the same way and twice, there were two. */
+/**
+ * Columns that identify an order book row. One worker may write the same book from both REST and the stream, so only a
+ * duplicate from the same source indicates two workers.
+ */
 const BOOK_KEY = ["pair", "captured_at", "source"] as const;
 const bookSchema = z.object({ pair: z.string(), captured_at: z.string(), source: z.string() });
 const answerSchema = <T extends z.ZodType>(row: T) =>
   z.object({ status: z.literal("success"), value: z.object({ data: z.array(row) }) });
 
-/** A table that a long drill has filled is read from one end to the other. */
+/** Query timeout. It allows for a full scan of a table that a long drill has filled. */
 const ANSWER_TIMEOUT = Duration.seconds(60);
-/** Longer than a run of the worker's double, so one that had begun before is seen too. */
+/**
+ * Upper bound on the test double's ingestion runs. The query looks back this far to include one that began before the
+ * case.
+ */
 const RUN_LASTS = Duration.seconds(15);
 
 export interface CountWindow {
-  /** Milliseconds since 1970. */
+  /** Start of the window, in epoch milliseconds like `to`. */
   readonly from: number;
   readonly to: number;
-  /** Workers that ticked within the case: a clock that an earlier one moved has left runs in the future. */
+  /**
+   * Workers that ticked during the case. Only their runs count, because an earlier worker with a shifted clock may have
+   * left runs dated in the future.
+   */
   readonly instances: ReadonlySet<string>;
 }
 
 export interface Counted extends Pick<Duplicates, "runs" | "rows"> {
-  /** The worker of each ingestion run. */
+  /** The worker instance that wrote each ingestion run. */
   readonly runWriters: readonly string[];
 }
 

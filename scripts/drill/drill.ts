@@ -1,4 +1,4 @@
-/** A whole drill: every case in every repetition, with what was found kept after each. */
+/** Runs every repetition of every drill case, and saves the report after each run. */
 import { formatElapsed } from "../command/format";
 import type { DrillCase } from "./case";
 import type { Progress } from "./progress";
@@ -12,14 +12,15 @@ export interface DrillOptions {
   readonly repetitions: number;
   readonly scene: Scene;
   readonly progress: Progress;
-  /** Takes the report as it is after each run. */
+  /** Saves the report. Called after each run. */
   readonly keep: (report: DrillReport) => void;
   readonly today: () => Date;
 }
 
 /**
- * @param begun what there is already: runs in it that measured something are not repeated, the others are, and it stays known that they broke off
- * @returns the report, also of a drill that was interrupted: then with what was not run
+ * Runs the repetitions that a report still lacks.
+ * @param begun the report so far. Completed runs are kept; aborted ones are repeated and recorded in `brokeOff`
+ * @returns the report; after an interruption, it lists the remaining runs in `notRun`
  */
 export async function runDrill(
   begun: DrillReport,
@@ -31,7 +32,7 @@ export async function runDrill(
     runs: begun.runs.filter(({ error }) => error === null),
     notRun: begun.notRun.filter(({ why }) => !why.includes(INTERRUPTED)),
   };
-  // One repetition of all first: a drill that is interrupted has seen every case.
+  // Run every case once before repeating any, so that an interrupted drill covers as many cases as possible.
   const all = Array.from({ length: repetitions }, (_, i) =>
     cases.map((drillCase) => ({ drillCase, repetition: i + 1 })),
   ).flat();
@@ -78,7 +79,7 @@ function interrupted(left: readonly { readonly drillCase: DrillCase; readonly re
   }));
 }
 
-/** One line, for people. */
+/** Formats a run's outcome as one line. */
 export function outcome(run: CaseRun): string {
   if (run.error !== null) return `inconclusive: ${run.error}`;
   const failed = run.expectations.filter(({ held }) => !held);

@@ -1,4 +1,4 @@
-/** What the exchange's double has on record of a case: who was connected, and which orders came. */
+/** Reads the connections and orders that the exchange's test double recorded during a case. */
 import { z } from "zod";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -24,7 +24,7 @@ const ordersSchema = z.object({
 const echoSchema = z.object({ duplicates: z.array(z.object({ id: z.string(), count: z.number() })) });
 export type OrdersSeen = z.output<typeof ordersSchema>;
 
-/** Some thousand orders. */
+/** Request timeout. A response may list several thousand orders. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
 
 export class ExchangeRecord {
@@ -38,7 +38,7 @@ export class ExchangeRecord {
     return ordersSchema.parse(await this.ask(`/lab/orders?since=${since}`));
   }
 
-  /** Requests of a load that reached the API more than once. */
+  /** Counts the requests of a load generator that reached the API more than once. */
   async repeatedRequests(load: string): Promise<number> {
     return echoSchema.parse(await this.ask(`/lab/echo?prefix=${load}-`)).duplicates.length;
   }
@@ -51,7 +51,7 @@ export class ExchangeRecord {
   }
 }
 
-/** Those of workers of the drill. */
+/** Returns the recorded connections that belong to the drill's two worker jobs. */
 export function connectionsOf(record: z.output<typeof connectionsSchema>["record"]): Connection[] {
   return record.flatMap(({ instance, job, openedAt, heardAt, closedAt }): Connection[] => {
     const policy = policyOfJob(job);
@@ -62,7 +62,7 @@ export function connectionsOf(record: z.output<typeof connectionsSchema>["record
 const ofLease = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
 const ofPlain = (id: string | null): boolean => id?.startsWith(`worker-${PLAIN_JOB}-`) ?? false;
 
-/** When orders of workers with a lease came between two stamps, one a second as long as they get through. */
+/** Returns the arrival times of leased workers' orders within a window. A connected worker sends one per second. */
 export function workerOrders(
   { orders }: Pick<OrdersSeen, "orders">,
   window: { readonly from: number; readonly to: number },
@@ -73,8 +73,8 @@ export function workerOrders(
 }
 
 /**
- * Counts orders between two stamps.
- * @param repeatedRequests requests to the API that it got more than once
+ * Counts the total, duplicate and late orders within a window.
+ * @param repeatedRequests number of requests that the API received more than once
  */
 export function countOrders(
   { orders, duplicates }: OrdersSeen,
@@ -88,7 +88,7 @@ export function countOrders(
   const began = new Map<string, number>();
   for (const { policy, instance, from } of stretches)
     if (policy === "lease") began.set(instance, Math.min(from, began.get(instance) ?? Infinity));
-  // Its follower had written a tick already.
+  // An order is late if the sender's successor had already written a tick.
   const late = within.filter(({ clientOrderId, agent, at }) => {
     const own = began.get(agent ?? "");
     return (

@@ -1,15 +1,15 @@
-/** Whether a run of a case is what is expected of a worker with a lease. */
+/** Evaluates a run of a case against the expectations for the leased worker. */
 import type { Expected } from "./case";
 import type { CaseRun, Expectation } from "./result";
 
 export type Judged = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & {
-  /** What Nomad said when it refused what the operator asked; undefined when it did not. */
+  /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
-  /** See Evidence. */
+  /** Upper bound on the overlap of leased workers since the previous run. */
   readonly overlapBeforeMs: number;
-  /** See Evidence. */
+  /** Number of ingestion runs written by the leased worker that ran last. */
   readonly lastWorkerRuns: number;
-  /** Longest time of the fault in which no order of the worker came to the exchange. */
+  /** Longest time during the fault in which no worker order reached the exchange. */
   readonly silentForMs: number;
 };
 
@@ -21,11 +21,11 @@ export function judge(
   const { gap, bound } = expected;
   const at = (measuredMs: number, ofMs: number): Pick<Expectation, "bound"> =>
     bound ? { bound: { id: bound, measuredMs, ofMs } } : {};
-  // A node that stood still has one bound for its overlap and one for its gap.
+  // A paused node has two bounds: "frozen" for its overlap, and the case's own for its gap.
   const frozen: Pick<Expectation, "bound"> =
     allowed > 0 ? { bound: { id: "frozen", measuredMs: lease.overlapAtMostMs, ofMs: allowed } } : {};
   return [
-    // The upper bound, a tick longer than what was seen.
+    // Checks the overlap's upper bound, which is one tick longer than what was observed.
     {
       id: "two",
       what: allowed === 0 ? "no worker overlap" : `worker overlap below ${allowed} ms`,
@@ -86,7 +86,7 @@ export function judge(
           },
         ]
       : []),
-    // Else a fault that did nothing would be the best of all results.
+    // Without this check, a fault that had no effect would pass with the best result.
     ...(expected.undisturbed || expected.mayRunOn
       ? []
       : [

@@ -3,7 +3,10 @@ import { WorkerMissing } from "./worker-jobs";
 
 const AGAIN = "npm run gvfx -- drill clean";
 
-/** Runs all of them, even if one fails. @throws Error that says what is left, and which command undoes it */
+/**
+ * Runs every cleanup step, even if one fails.
+ * @throws Error listing the failures and the command that fixes them
+ */
 export async function giveBack(all: readonly (() => Promise<unknown>)[]): Promise<void> {
   const failed: Error[] = [];
   for (const one of all) await one().catch((error: Error) => failed.push(error));

@@ -1,4 +1,4 @@
-/** What an operator does to a whole job: new versions, stops, replacements, and a count of two. */
+/** Operator actions on a whole job: deploying versions, stopping, replacing, and scaling to two. */
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -10,11 +10,14 @@ import { PLAIN_JOB } from "./tick-record";
 import { GROUP } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
-/** Nomad gives up a crashing version after its deadline, 90 s in a lab. The rest is for the steps before and after that. */
+/**
+ * Time allowed for an auto-revert. Nomad fails a crashing version at its deadline, 90 s in a lab; the rest covers the
+ * steps before and after.
+ */
 const REVERTED_WITHIN = Duration.seconds(150);
-/** An evaluation takes some tens of milliseconds. */
+/** Poll interval. A Nomad evaluation takes tens of milliseconds. */
 const LOOK_EVERY = Duration.ms(100);
-/** Ten seconds, for a Nomad leader under load. */
+/** Number of polls to wait for a job to stop: ten seconds, for a Nomad leader under load. */
 const STOPPED_AFTER_LOOKS = 100;
 
 export class JobActs {
@@ -22,7 +25,7 @@ export class JobActs {
 
   constructor(private readonly at: Pick<ActDependencies, "jobs" | "terraform" | "wait">) {}
 
-  /** @param count how many versions, one right after the other */
+  /** Registers `count` new versions of both worker jobs in immediate succession. */
   async redeploy(count: number, what: string, mark: Mark): Promise<Performed> {
     return this.register(what, (job) => Array.from({ length: count }, () => withVersion(job, this.version())), mark);
   }
@@ -55,7 +58,10 @@ export class JobActs {
     return {};
   }
 
-  /** Terraform purges the job and registers it again. The plain job is no resource of Terraform's, so the drill does the same to it. */
+  /**
+   * Has Terraform purge and re-register the worker job. Terraform does not manage the plain job, so the drill does the
+   * same to it directly.
+   */
   async replace(mark: Mark): Promise<Performed> {
     const { jobs, terraform } = this.at;
     const plain = await jobs.operator.job(PLAIN_JOB);
@@ -87,7 +93,10 @@ export class JobActs {
     );
   }
 
-  /** Nomad accepts a second copy of the plain job. Its answer for the platform's worker is the result. */
+  /**
+   * Requests a count of two for both jobs. Nomad accepts it for the plain job; the result reports whether it rejected
+   * it for the leased worker.
+   */
   private async tryTwo(
     what: string,
     ask: (job: RegisteredJob) => Promise<void>,
@@ -114,9 +123,8 @@ export class JobActs {
   }
 
   /**
-   * Runs a job again as soon as Nomad has decided to stop its allocations, which is
-   * when `nomad job stop` returns. Before that it is the same job still, and nothing
-   * stops. The job is registered again even after an error.
+   * Stops a job, and registers it again once Nomad has decided to stop its allocations, which is when `nomad job stop`
+   * returns. Registering earlier would stop nothing. The job is registered again even after an error.
    */
   private async runAnew(job: RegisteredJob, purge: boolean): Promise<void> {
     const { jobs, wait } = this.at;
@@ -152,7 +160,10 @@ export class JobActs {
   }
 }
 
-/** Waits for all of them, even if one fails: a running change must not overlap with the restore of its job. @throws the first error */
+/**
+ * Waits for every promise even if one rejects, so that no change is still running when its job is restored.
+ * @throws the first error
+ */
 async function allDone(all: readonly (Promise<unknown> | undefined)[]): Promise<void> {
   for (const result of await Promise.allSettled(all)) if (result.status === "rejected") throw result.reason;
 }

@@ -1,4 +1,7 @@
-/** Jobs of the drill as they are registered: the worker's own with small changes, and the plain one beside it. Pure. */
+/**
+ * Pure functions that build the drill's job specifications: variants of the worker job, and the plain job for
+ * comparison.
+ */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { appEnvironment } from "../../constructs/jobs/app-environment";
@@ -6,10 +9,10 @@ import type { Environment } from "../../environments/schema";
 import type { RegisteredJob, RegisteredTask } from "../systems/nomad/operator";
 import { PLAIN_JOB } from "./tick-record";
 
-/** Field of a job's meta that makes it a new version. */
+/** Job meta key that the drill changes to force a new job version. */
 const VERSION_META = "drill";
 
-/** File that sets the wall clock of every process in the container. Their monotonic clock is not changed. */
+/** libfaketime file that sets the wall clock of every process in the container. The monotonic clock is unaffected. */
 export const CLOCK_FILE = "/alloc/data/wall-clock";
 const MOVABLE_CLOCK = {
   LD_PRELOAD: "/usr/local/lib/libfaketime.so.1",
@@ -33,7 +36,9 @@ export const withCount = (job: RegisteredJob, count: number): RegisteredJob => (
 export const hasMovableClock = (job: RegisteredJob): boolean =>
   job.TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LD_PRELOAD !== undefined));
 
-/** The job without anything that a drill, perhaps one that was killed, changed. */
+/**
+ * Returns the job without the meta key and environment variables that any drill added, including one that was killed.
+ */
 export function original(job: RegisteredJob): RegisteredJob {
   const { [VERSION_META]: _version, ...meta } = job.Meta ?? {};
   return withTasks({ ...job, Meta: Object.keys(meta).length > 0 ? meta : null }, (task) => ({
@@ -42,7 +47,7 @@ export function original(job: RegisteredJob): RegisteredJob {
   }));
 }
 
-/** Whether a drill stopped the job, or left variables in its environment that must not stay. */
+/** Returns whether a drill stopped the job or left its own environment variables in it. */
 export function isTampered(job: RegisteredJob): boolean {
   return (
     job.Stop === true ||
@@ -50,7 +55,7 @@ export function isTampered(job: RegisteredJob): boolean {
   );
 }
 
-/** Whether `original` would change it. */
+/** Returns whether a drill changed the job in any way, including only its version meta. */
 export function isChanged(job: RegisteredJob): boolean {
   return job.Meta?.[VERSION_META] !== undefined || isTampered(job);
 }
@@ -64,13 +69,11 @@ function withTasks(job: RegisteredJob, change: (task: RegisteredTask) => Registe
 }
 
 /**
- * The usual hand-written policy, for the same image: no lease, no disconnect block,
- * rescheduled without limit, everything else at Nomad's defaults. The worker ticks and
- * listens to the exchange. It writes nothing into the database, where the other
- * worker's rows are counted.
- *
- * @param leased the platform's worker as it is registered
- * @param node where it prefers to run: beside the other one, so one fault hits both
+ * Builds the plain worker job: the same image under a typical hand-written policy, with no lease, no disconnect block,
+ * unlimited rescheduling and otherwise Nomad's defaults. This worker ticks and connects to the exchange, but writes
+ * nothing to the database, where the leased worker's rows are counted.
+ * @param leased the platform's worker job as registered
+ * @param node the preferred node: the leased worker's, so that one fault hits both
  */
 export function plainJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
   const [group] = leased.TaskGroups;
@@ -112,7 +115,10 @@ export function plainJob(leased: RegisteredJob, env: Environment, node: string):
   };
 }
 
-/** The platform gives this job no identities for Vault, Consul and Nomad's variables. It gets the same values written out, and keys that the exchange's double does not check. */
+/**
+ * Returns the plain worker's environment variables. The job has no workload identity for Vault, Consul or Nomad
+ * variables, so it gets literal values, and dummy keys that the exchange's test double does not check.
+ */
 function plainEnvironment(env: Environment): Record<string, string> {
   const values = Object.entries(appEnvironment(env, "worker")).flatMap(([key, source]): [string, string][] =>
     source.from === "secret" ? [] : [[key, source.value]],

@@ -1,4 +1,4 @@
-/** A key in Consul that the drill sets for its time, and puts back. */
+/** A Consul key that the drill overrides temporarily and then restores. */
 import type { ConsulCluster } from "../systems/consul/cluster";
 
 export class KeySwitch {
@@ -9,7 +9,7 @@ export class KeySwitch {
     private readonly key: string,
   ) {}
 
-  /** Undefined when there is no such key. */
+  /** Returns the key's value, or undefined if the key does not exist. */
   async value(): Promise<string | undefined> {
     return (await this.kv.read(this.key))?.value;
   }
@@ -19,7 +19,7 @@ export class KeySwitch {
     await this.kv.set(this.key, value);
   }
 
-  /** Nothing to do when it was never set. */
+  /** Restores the original value. Does nothing if `set` was never called. */
   async restore(): Promise<void> {
     if (this.before !== undefined) await this.kv.set(this.key, this.before);
   }

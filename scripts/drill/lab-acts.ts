@@ -1,4 +1,4 @@
-/** What an operator does in the drill, to both jobs alike and at the same time. */
+/** Performs the drill's operator actions on the leased and the plain worker job at the same time. */
 import { JOBS } from "../../contracts/services";
 import type { ActDependencies } from "./act";
 import type { OperatorAct } from "./case";

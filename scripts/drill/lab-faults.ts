@@ -1,4 +1,7 @@
-/** The faults of the drill in a lab. The lasting ones are in the ledger of `gvfx lab break`, and `gvfx lab heal` undoes them. */
+/**
+ * Injects the drill's faults into a lab. Lasting faults are recorded in the ledger of `gvfx lab break`, so `gvfx lab
+ * heal` reverts them.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
@@ -13,16 +16,18 @@ import { PLAIN_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
 export interface Surroundings {
-  /** Where the worker with a lease runs. */
+  /** Returns the node on which the leased worker runs. */
   readonly workerNode: () => Machine;
-  /** Name of a machine. */
+  /** Returns the name of the machine that is Nomad's leader. */
   readonly nomadLeader: () => Promise<string>;
   readonly consulLeader: () => Promise<Machine>;
 }
 
 type Lasting = Required<Pick<Performed, "heal">> & Pick<Performed, "confirm">;
 
-/** A killed process is gone in milliseconds; its manager learns it when it gets a core. */
+/**
+ * Time allowed for systemd to notice a killed process. The process exits in milliseconds, but systemd may wait for CPU.
+ */
 const GONE_WITHIN = Duration.seconds(5);
 
 export class LabFaults {
@@ -44,7 +49,10 @@ export class LabFaults {
     };
   }
 
-  /** @throws Error when the servers noticed nothing: the worker that stays undisturbed then would prove nothing */
+  /**
+   * Confirms that Nomad elected a new leader.
+   * @throws Error if it did not, because an uninterrupted worker would then prove nothing
+   */
   private async anotherLeads(lost: string, mark: Mark): Promise<void> {
     const leader = await this.at.nomadLeader();
     if (leader === lost)
@@ -83,7 +91,10 @@ export class LabFaults {
     }
   }
 
-  /** @throws Error when it did not run, or runs on: the worker that stays undisturbed then would prove nothing */
+  /**
+   * Kills a systemd unit's main process with SIGKILL.
+   * @throws Error if it was not running or survives, because an uninterrupted worker would then prove nothing
+   */
   private async killUnit(node: Machine, unit: string, title: string, mark: Mark): Promise<void> {
     const main = async (): Promise<string> =>
       (
@@ -108,7 +119,7 @@ export class LabFaults {
     }
   }
 
-  /** The wrapper of the one, and of the other the worker itself, which has none. */
+  /** Kills the main process of both workers' containers: the lease wrapper, and the plain worker itself. */
   private async killFirstProcesses(mark: Mark): Promise<void> {
     const tasks = await this.bothTasks();
     await Promise.all(
@@ -137,7 +148,10 @@ export class LabFaults {
   }
 }
 
-/** The process that an init runs as the container's command: the wrapper where there is one. @param top lines of `docker top -eo pid,args` */
+/**
+ * Returns the PID of a container's command below its init: the lease wrapper if there is one, otherwise the worker.
+ * @param top output lines of `docker top -eo pid,args`
+ */
 export function firstProcess(top: readonly string[]): string | undefined {
   const processes = top
     .slice(1)

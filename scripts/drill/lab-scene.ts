@@ -1,4 +1,4 @@
-/** The lab of this machine, as a drill needs it. */
+/** Implements the drill's `DrillLab` interface on the local lab. */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
@@ -36,27 +36,30 @@ import { WorkerJobs } from "./worker-jobs";
 /** A lab, and the function that restores it. */
 export interface OpenedScene {
   readonly scene: Scene;
-  /** Milliseconds for which two workers with the lease ran since then, and the longest time for which none did. */
+  /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
-  /** Heals, removes the plain job, takes back what was changed. Safe to repeat. */
+  /** Heals all faults, removes the plain job and reverts the drill's changes. Idempotent. */
   readonly close: () => Promise<void>;
   /** Version of the container engine. */
   readonly engineVersion: string;
 }
 
-/** Within which the ticks of a worker must be seen. */
+/** Time allowed for a worker's first ticks to arrive. */
 const FIRST_TICKS = Duration.seconds(20);
 
 export interface OpenOptions {
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
-  /** @default the engine of this machine */
+  /** The container engine. @default the local engine */
   readonly engine?: Engine;
-  /** Open the lab only to close it again, in any state. @default false */
+  /** Skips setup and health checks, for a caller that only cleans up. @default false */
   readonly bare?: boolean;
 }
 
-/** @throws Error that says what is missing */
+/**
+ * Prepares the local lab for a drill.
+ * @throws Error naming the missing prerequisite
+ */
 export async function openLabScene(
   env: Environment,
   lab: Lab,
@@ -206,7 +209,9 @@ export function published(machine: Machine, port: number): string {
   return `http://${address}`;
 }
 
-/** What `lab status` says, a deployment that is under way, and whether exactly one worker with a lease ticks. */
+/**
+ * Returns the problems from `lab status`, plus an unfinished worker deployment or a leased worker count other than one.
+ */
 async function platformProblems(
   env: Environment,
   lab: Lab,
@@ -228,7 +233,10 @@ async function platformProblems(
   ];
 }
 
-/** Heals faults that an earlier drill or an operator left, and sends users, and with them orders, to Nomad. */
+/**
+ * Heals faults left by an earlier drill or an operator, switches traffic (including orders) to Nomad, and starts
+ * reading ticks.
+ */
 async function begin(
   breaker: Breaker,
   env: Environment,
@@ -247,7 +255,10 @@ async function begin(
   reader.start();
 }
 
-/** @throws Error when the worker writes no ticks: it is no double, or not of this version */
+/**
+ * Waits for the leased worker's first ticks.
+ * @throws Error if none arrive, for example because the worker is not this version's test double
+ */
 async function seen(
   reader: TickReader,
   record: TickRecord,

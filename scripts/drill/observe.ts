@@ -1,4 +1,4 @@
-/** What is written down while a case runs, and gathered from all sources when it is over. */
+/** Records a case while it runs, and collects the evidence from all sources when it ends. */
 import { JOBS } from "../../contracts/services";
 import type { BetweenRuns } from "./between-runs";
 import type { DrillClock } from "./clock";
@@ -20,17 +20,17 @@ export interface ObservedSources {
   readonly jobs: Pick<WorkerJobs, "allocations" | "log">;
   readonly exchange: Pick<ExchangeRecord, "connections" | "orders" | "repeatedRequests">;
   readonly database: Pick<DatabaseRecord, "count">;
-  /** Addresses of the API, one a node. */
+  /** API addresses, one per node. */
   readonly gateways: readonly string[];
   readonly token: string;
   readonly say: (line: string) => void;
 }
 
-/** A stretch that began before the case is shown from at least a little before it on. */
+/** How much tick history to keep from before a case, so that a worker that was already running shows as such. */
 const BEFORE_MS = 10_000;
-/** Some hours of a wrapper's log, with what its worker says between. */
+/** Bytes to read from a lease wrapper's log: several hours, including its worker's output. */
 const LOG_BYTES = 400_000;
-/** Those that a case can have had: each is read from the node it was on. */
+/** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const NEWEST_ALLOCATIONS = 8;
 
 export async function observeLab(sources: ObservedSources): Promise<Observation> {
@@ -81,7 +81,7 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
   };
 }
 
-/** Nothing hangs on them but the explanation: a log that is gone is left out. */
+/** Returns the lease phases logged between two times. They only explain the result, so an unreadable log is skipped. */
 async function phasesWithin({ jobs, clock, say }: ObservedSources, from: number, to: number): Promise<LeasePhase[]> {
   const allocations = (await jobs.allocations(JOBS.worker))
     .sort((a, b) => b.createdAt - a.createdAt)

@@ -1,18 +1,24 @@
-/** Orders that come in through every node's gateway all the while, as users' decisions do: that none is there twice must mean something. */
+/**
+ * Sends a steady stream of orders through every node's gateway, as users do, so that finding no duplicate order is
+ * meaningful.
+ */
 import { startLoad } from "../lab/load/generator";
 
-/** Through each gateway: enough that one falls into every second, and no load to speak of. */
+/** Order rate per gateway: enough to cover every second, with negligible load. */
 const ORDERS_PER_SECOND = 1;
 const DECISION = "/agents/gold-rl-agent/runs/drill/decisions";
 
 export interface OrderStream {
-  /** Beginnings of the ids of its requests. */
+  /** Request id prefixes, one per gateway's load generator. */
   readonly loads: readonly string[];
-  /** Ends it, and waits for what is under way. */
+  /** Stops sending orders, and waits for requests in flight. */
   readonly stop: () => Promise<void>;
 }
 
-/** @param gateways addresses; of a node that is down, nothing is answered, and nothing is repeated */
+/**
+ * Starts sending orders. Requests to a node that is down fail, and are not retried.
+ * @param gateways the gateways' URLs
+ */
 export function startOrders(gateways: readonly string[], token: string): OrderStream {
   const end = new AbortController();
   const loads = gateways.map((url) =>

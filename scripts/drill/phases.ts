@@ -14,17 +14,20 @@ export interface WrapperLog {
   readonly node: string;
   readonly allocation: string;
   readonly text: string;
-  /** Whether the text begins where the wrapper did. */
+  /** Whether `text` includes the start of the wrapper's log. */
   readonly whole: boolean;
 }
 
-/** @param onClock what an instant on the wall is on the workers' clock */
+/**
+ * Parses the phase changes from a lease wrapper's log.
+ * @param onClock converts epoch milliseconds to the workers' monotonic clock
+ */
 export function phasesOf(
   { node, allocation, text, whole }: WrapperLog,
   onClock: (wallMs: number) => number,
 ): LeasePhase[] {
   const entries = text.split("\n").flatMap((line) => {
-    // The worker's own lines are between them.
+    // The worker's own output is interleaved with the wrapper's JSON lines.
     const parsed = line.startsWith("{") ? entrySchema.safeParse(parseJson(line)) : undefined;
     return parsed?.success ? [parsed.data] : [];
   });
@@ -35,7 +38,7 @@ export function phasesOf(
     phase: name,
     reason,
   });
-  // A wrapper begins in standby without logging it: the time of its first line stands for that.
+  // A wrapper starts in standby without logging that phase, so the time of its first line is used.
   const begun = whole && entries.length > 0 ? [phase(entries[0].at, "standby", "starting")] : [];
   return [
     ...begun,

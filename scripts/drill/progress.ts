@@ -1,10 +1,10 @@
-/** How far a drill is: plain lines with elapsed times, and at a terminal a last line that lives. */
+/** Shows a drill's progress as lines with elapsed times, plus a live status line on a terminal. */
 
 export interface Progress {
   readonly begin: (title: string) => void;
   readonly say: (line: string) => void;
   readonly end: (outcome: string, ok: boolean) => void;
-  /** Takes the living line away. */
+  /** Clears the live status line and stops updating it. */
   readonly close: () => void;
 }
 
@@ -12,9 +12,9 @@ export interface ProgressProps {
   readonly terminal: boolean;
   /** Writes a line. */
   readonly write: (line: string) => void;
-  /** Writes without a line's end; at a terminal only. */
+  /** Writes text without a newline. Used only on a terminal. */
   readonly writeRaw?: (text: string) => void;
-  /** Characters that fit into a line of the terminal. @default 100 */
+  /** Terminal width in characters. @default 100 */
   readonly columns?: number;
   readonly clock?: () => number;
 }

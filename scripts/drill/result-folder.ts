@@ -1,4 +1,4 @@
-/** Where a drill keeps what it found: written anew after each run of a case, so an interrupted one can go on. */
+/** Stores a drill's results. They are rewritten after each run, so that an interrupted drill can resume. */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
@@ -11,14 +11,14 @@ const RESULT = "result.json";
 export class ResultFolder {
   constructor(readonly path: string) {}
 
-  /** A folder of its own for a drill that begins now. */
+  /** Creates the results folder for a new drill, named after its start time. */
   static begin(createdAt: string, parent = DRILL_FOLDER): ResultFolder {
     const path = join(parent, createdAt.replace(/\..*$/, "").replaceAll(":", "-"));
     mkdirSync(path, { recursive: true });
     return new ResultFolder(path);
   }
 
-  /** The newest that has results. @throws Error when there is none */
+  /** Returns the newest folder that has results. @throws Error if there is none */
   static newest(parent = DRILL_FOLDER): ResultFolder {
     const names = existsSync(parent)
       ? readdirSync(parent)
@@ -35,7 +35,7 @@ export class ResultFolder {
     return new ResultFolder(join(parent, last));
   }
 
-  /** @throws Error when it holds none */
+  /** Reads the drill report. @throws Error if the folder has none */
   read(): DrillReport {
     const file = join(this.path, RESULT);
     if (!existsSync(file))

@@ -1,31 +1,36 @@
 /**
- * What a drill found, as it is kept in result.json.
+ * A drill's results, as stored in result.json.
  *
- * Every stamp named `at`, `from`, `to` or `...At` that is a number is in milliseconds
- * of CLOCK_MONOTONIC. All machines of the lab are containers on one kernel, so the
- * stamps of all of them, and the drill's own, compare exactly.
+ * Every numeric timestamp named `at`, `from`, `to` or `...At` is in milliseconds of CLOCK_MONOTONIC. All lab machines
+ * are containers on one kernel, so their timestamps and the drill's are directly comparable.
  */
 
-/** `lease`: the platform's worker. `plain`: the same program under the usual hand-written policy, beside it. */
+/**
+ * The policies that the drill compares. `lease`: the platform's worker. `plain`: the same program under a typical
+ * hand-written job.
+ */
 export const POLICIES = ["lease", "plain"] as const;
 export type Policy = (typeof POLICIES)[number];
 
-/** How often a worker writes that it runs. */
+/** Interval at which a running worker writes a tick. */
 export const TICK_MS = 100;
-/** A worker whose ticks pause for longer was frozen, not running: five ticks, more than a busy machine delays one. */
+/** A longer pause in ticks means that the worker was frozen. Five ticks is more than a busy machine delays one. */
 export const FROZEN_AFTER_MS = 500;
-/** The machine's own doing: two cores that start a container or an agent let a process wait for 0.6 s (seen). A worker that pauses for longer was disturbed. */
+/**
+ * Longest pause in ticks that is attributed to machine load instead of the fault. On two cores, starting a container or
+ * an agent was seen to stall a process for 0.6 s.
+ */
 export const STALLED_FOR_MS = 1_000;
 
-/** A time in which one worker process really ran, without a pause: from its first tick to its last. */
+/** An interval in which one worker process ran without a pause, from its first tick to its last. */
 export interface Stretch {
   readonly policy: Policy;
-  /** Of the process: host name, process id and a random part. A restarted worker is another one. */
+  /** Identifies the worker process by host name, PID and a random part. A restarted worker is a new instance. */
   readonly instance: string;
-  /** Machine on which it ran. */
+  /** The machine on which the worker ran. */
   readonly node: string;
   readonly from: number;
-  /** It may have run for up to TICK_MS longer. */
+  /** Time of the last tick. The worker may have run for up to TICK_MS longer. */
   readonly to: number;
   readonly ticks: number;
 }
@@ -35,80 +40,100 @@ export interface Connection {
   readonly policy: Policy;
   readonly instance: string;
   readonly from: number;
-  /** When the exchange heard the worker last: a connection of a worker that is cut off or dead stays open for a while. */
+  /** Time of the worker's last message. A partitioned or dead worker's connection stays open for a while after it. */
   readonly heardAt: number;
-  /** Null while it is open. */
+  /** Null while the connection is open. */
   readonly closedAt: number | null;
 }
 
-/** `fault`: something was broken; `action`: an operator did something; `heal`: it was undone; `seen`: the drill noticed something. */
+/**
+ * Kind of timeline event: an injected `fault`, an operator `action`, the `heal` that reverts either, or something
+ * `seen` by the drill.
+ */
 export type EventKind = "fault" | "action" | "heal" | "seen";
 
 export interface DrillEvent {
   readonly at: number;
   readonly kind: EventKind;
-  /** One line, for people. */
+  /** One-line description of the event. */
   readonly what: string;
 }
 
-/** One phase of a lease wrapper, as its own log says. */
+/** A phase change that a lease wrapper logged. */
 export interface LeasePhase {
   readonly at: number;
   readonly node: string;
-  /** First eight digits of its allocation. */
+  /** First eight characters of the wrapper's allocation id. */
   readonly allocation: string;
-  /** standby, acquiring, active, draining, killing, releasing, destroying, done */
+  /** One of standby, acquiring, active, draining, killing, releasing, destroying or done. */
   readonly phase: string;
   readonly reason: string | null;
 }
 
-/** Of one policy in one run of a case, from the ticks. */
+/** Measurements of one policy in one run of a case, derived from the ticks. */
 export interface PolicyMeasures {
-  /** Time in which two processes or more certainly ran: both ticked before and after it. */
+  /** Time in which two or more worker processes certainly ran, because each ticked before and after it. */
   readonly overlapMs: number;
-  /** The same with each process taken to have run for TICK_MS after its last tick, and through each pause of its ticks that is shorter than 5 s: it cannot have been more. */
+  /**
+   * Upper bound on the overlap. It assumes that each process ran for TICK_MS after its last tick, and through every
+   * pause shorter than 5 s.
+   */
   readonly overlapAtMostMs: number;
-  /** Time in which the exchange heard two processes on open connections. */
+  /** Time in which two worker processes had active connections to the exchange. */
   readonly connectionOverlapMs: number;
-  /** Longest time within the case in which none ran. */
+  /** Longest time during the case in which no worker ran. */
   readonly longestGapMs: number;
-  /** Processes that began within the case. */
+  /** Number of worker processes that started during the case. */
   readonly starts: number;
-  /** Whether the process that ran at first was the only one, and never stood still for more than STALLED_FOR_MS. */
+  /** Whether the original process was the only worker, and never paused for more than STALLED_FOR_MS. */
   readonly undisturbed: boolean;
-  /** Time from the first fault or action until a worker ran to stay: 0 when it never stopped; null when none ran at the end. */
+  /**
+   * Time from the first fault or action until the last gap ended; 0 if the worker never stopped, null if none ran at
+   * the end.
+   */
   readonly downForMs: number | null;
 }
 
-/** Times that the platform promises, each measured by cases that expect it. `hand-over`: gap of a planned one; `node-lost`: gap when a node is, leader or not; `frozen`: overlap of a node that was paused past its lease. */
+/**
+ * Time limits that the platform guarantees and that cases measure.
+ * `hand-over`: the gap during a planned handover.
+ * `node-lost`: the gap after a node is lost, whether or not it is the leader.
+ * `frozen`: the overlap after a node was paused past its lease.
+ */
 export const BOUNDS = ["hand-over", "node-lost", "frozen"] as const;
 export type BoundId = (typeof BOUNDS)[number];
 
 export interface Expectation {
-  /** Of its kind; left out in older reports. */
+  /** Identifies the kind of expectation. Absent in older reports. */
   readonly id?: string;
-  /** What is expected, for example "overlap: 0 ms". */
+  /** The expected result, for example "no worker overlap". */
   readonly what: string;
   readonly held: boolean;
-  /** What was found, for example "0 ms". */
+  /** The actual result, for example "0 ms". */
   readonly found: string;
-  /** Where it is one of the platform's bounds: for the table of margins. */
+  /** Set if the expectation measures a platform guarantee. Used for the table of margins. */
   readonly bound?: { readonly id: BoundId; readonly measuredMs: number; readonly ofMs: number };
 }
 
-/** Counted while the case ran, at the exchange and in the database. */
+/** Duplicate work counted during a case, at the exchange and in the database. */
 export interface Duplicates {
-  /** Orders that the exchange got more than once: under one client order id, or for one request to the API. Without those of the plain policy's workers. */
+  /**
+   * Orders that the exchange received more than once, by client order id or by API request. Excludes the plain
+   * workers'.
+   */
   readonly orders: number;
-  /** Orders that came to the exchange within the case: that 0 duplicates means something. */
+  /** Total orders that reached the exchange during the case. Zero duplicates is meaningful only if this is positive. */
   readonly ordersSent: number;
-  /** Orders that workers with a lease sent while another one ran. */
+  /** Orders that a leased worker sent after its successor had started. */
   readonly ordersInOverlap: number;
-  /** Orders that the plain policy's workers sent twice; nothing is expected of them. */
+  /** Orders that the plain workers sent twice. No expectation applies to them. */
   readonly plainOrders: number;
   /** Ingestion runs of one feed in the database that overlap another worker's. The plain policy's workers write none. */
   readonly runs: number;
-  /** Rows that two workers wrote: the same pair and instant of an order book. None where these are in Postgres, whose key admits one. */
+  /**
+   * Order book rows with the same pair and time that two workers wrote. Always 0 if the rows are in Postgres, whose key
+   * rejects duplicates.
+   */
   readonly rows: number;
 }
 
@@ -120,9 +145,9 @@ export interface CaseRun {
   readonly group: string;
   /** Counted from 1. */
   readonly repetition: number;
-  /** ISO, by the clock on the wall. */
+  /** Wall clock start time, in ISO 8601. */
   readonly startedAt: string;
-  /** Beginning and end of what was measured: some seconds before the fault until some after all was well. */
+  /** Start of the measured window, a few seconds before the fault. It ends at `to`, a few seconds after recovery. */
   readonly from: number;
   readonly to: number;
   readonly events: readonly DrillEvent[];
@@ -132,9 +157,9 @@ export interface CaseRun {
   readonly measures: Readonly<Record<Policy, PolicyMeasures>>;
   readonly duplicates: Duplicates;
   readonly expectations: readonly Expectation[];
-  /** From the (last) heal, or the end of the action, until all was well; null when it was not within its bound. */
+  /** Time from the last heal, or the end of the action, until the lab was healthy; null after a timeout. */
   readonly recoveredMs: number | null;
-  /** What went wrong with the drill itself; such a run proves nothing. */
+  /** An error in the drill itself, which makes the run inconclusive; otherwise null. */
   readonly error: string | null;
 }
 
@@ -142,7 +167,7 @@ export interface DrillSettings {
   readonly environment: string;
   readonly cases: readonly string[];
   readonly repetitions: number;
-  /** Values of the environment that decide what is found, by name, for example "lease.ttl": "10s". */
+  /** Environment settings that affect the results, by name, for example `"lease.ttl": "10s"`. */
   readonly values: Readonly<Record<string, string>>;
 }
 
@@ -160,35 +185,37 @@ export interface NotRun {
   readonly why: string;
 }
 
-/** A run in which the drill itself broke off, and which was begun again since. */
+/** A run that an error in the drill aborted, and that was later restarted. */
 export type BrokenOff = Pick<CaseRun, "caseId" | "title" | "repetition" | "startedAt"> & { readonly error: string };
 
-/** Runs of a drill that went on later, made at another commit or under other values that do not decide their cases. */
+/** Runs carried over into a resumed drill, from another commit or from settings that do not affect their cases. */
 export interface EarlierRuns {
   readonly commit: string;
-  /** Those that differed from the report's, by name. */
+  /** The settings that differed from the report's, by name. */
   readonly values: Readonly<Record<string, string>>;
   readonly runs: readonly { readonly caseId: string; readonly repetitions: readonly number[] }[];
 }
 
-/** Whole content of result.json; written anew after each run of a case. */
+/** The content of result.json, which is rewritten after each run of a case. */
 export interface DrillReport {
-  /** ISO, when the drill began. */
+  /** When the drill began, in ISO 8601. */
   readonly createdAt: string;
-  /** Of the repository when the drill went on last; with "+changes" when files differed from it. */
+  /** The commit at which the drill last started or resumed, with "+changes" if the working tree was dirty. */
   readonly commit: string;
-  /** Its values are those of the commit. */
+  /** The drill's settings, with the environment values in effect at `commit`. */
   readonly settings: DrillSettings;
   readonly machine: DrillMachine;
   readonly runs: readonly CaseRun[];
   readonly notRun: readonly NotRun[];
-  /** Beside `runs`, which has those that were not begun again. @default none */
+  /** Aborted runs that were restarted. Those not yet restarted are still in `runs`. @default none */
   readonly brokeOff?: readonly BrokenOff[];
-  /** Which of `runs` were made before the drill went on with another commit or other values. @default none */
+  /**
+   * Identifies the `runs` that were made before the drill resumed with another commit or other settings. @default none
+   */
   readonly earlier?: readonly EarlierRuns[];
 }
 
-/** Whether a run shows what its case expects. */
+/** Returns whether a run completed and met all its expectations. */
 export function passed({ expectations, error }: CaseRun): boolean {
   return error === null && expectations.length > 0 && expectations.every(({ held }) => held);
 }

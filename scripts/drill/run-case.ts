@@ -1,4 +1,7 @@
-/** One repetition of one case: all well, a calm, the fault, the heal, all well again; then what the workers wrote is judged. */
+/**
+ * Runs one repetition of a case: records a healthy baseline, injects and heals the fault, waits for recovery, and
+ * evaluates what the workers wrote.
+ */
 import { Duration } from "../../contracts/units";
 import { measuresOf, silenceOf } from "./analysis";
 import type { DrillCase, Step } from "./case";
@@ -7,28 +10,36 @@ import { STALLED_FOR_MS, type CaseRun, type DrillEvent } from "./result";
 import type { Mark, Scene } from "./scene";
 import { Interrupted } from "../command/errors";
 
-/** Both workers are seen to run before anything happens. */
+/** Baseline period before the fault, in which both workers are seen running. */
 const CALM = Duration.seconds(3);
-/** What is about to fail does so within a check's interval. */
+/** How long the lab must stay healthy. Anything about to fail does so within one health check interval. */
 const STAYS_WELL = Duration.seconds(3);
-/** A second worker that would begin now, begins within 4 s. The rest shows that the worker outlived them, although its last ticks may stall. */
+/**
+ * Observation time after recovery. A second worker would start within 4 s; the rest shows that the worker outlived that
+ * time even if its last ticks stall.
+ */
 const SETTLE = Duration.seconds(4).plus(Duration.ms(STALLED_FOR_MS));
 const LOOK_EVERY = Duration.ms(500);
-/** As for any outage (scripts/lab/outages): twice the longest pause between a template's attempts, and what follows from it. */
+/**
+ * Time allowed for recovery, as in scripts/lab/outages: twice a template's longest retry interval, plus the follow-up.
+ */
 export const WELL_WITHIN = Duration.minutes(3);
-/** A replacement that is not there by then is late by any measure; the fault is healed, and the run judged as it is. */
+/** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */
 export const REPLACED_WITHIN = Duration.seconds(75);
-/** It must run on: one that fails at once is none. */
+/** How long a new worker must keep running to count as a replacement. */
 const REPLACED_FOR = Duration.seconds(2);
 
 export interface CaseOptions {
   readonly repetition: number;
   readonly say: (line: string) => void;
-  /** ISO, by the clock on the wall. */
+  /** Wall clock start time, in ISO 8601. */
   readonly startedAt: string;
 }
 
-/** @throws Interrupted, with everything healed */
+/**
+ * Runs one repetition of a case. An error in the drill is recorded in the result.
+ * @throws Interrupted, after healing all faults
+ */
 export async function runCase(
   drillCase: DrillCase,
   scene: Scene,
@@ -58,7 +69,7 @@ export async function runCase(
     } catch (error) {
       broke = error;
     } finally {
-      // Also after an error, and before anything else: nothing stays broken.
+      // Heal first, even after an error, so that nothing stays broken.
       await scene.healAll();
     }
     let recoveredMs: number | null;
@@ -109,7 +120,10 @@ export async function runCase(
   }
 }
 
-/** @returns what Nomad said when it refused; when the fault was healed, where another worker was waited for since */
+/**
+ * Performs one step of a case.
+ * @returns Nomad's rejection message, if any, and the heal time if the step then waited for a replacement worker
+ */
 async function perform(
   step: Step,
   scene: Scene,
@@ -150,7 +164,10 @@ async function untilReplaced(scene: Scene, before: ReadonlySet<string>, mark: Ma
   mark("seen", `no other worker within ${REPLACED_WITHIN}`);
 }
 
-/** Milliseconds from the heal, or from now, until all was well, and stayed so; null when that took too long. */
+/**
+ * Waits until the lab stays healthy. Returns the milliseconds from `healedAt` until it became healthy, or null after a
+ * timeout.
+ */
 async function untilWell(scene: Scene, mark: Mark, healedAt = scene.now()): Promise<number | null> {
   const began = scene.now();
   let since: number | undefined;

@@ -1,4 +1,4 @@
-/** What a drill needs of a lab. The runner uses nothing else of it, and tests give it a double. */
+/** The interface through which the drill runner uses a lab. Tests provide a fake. */
 import type { Duration } from "../../contracts/units";
 import type { Given, Step } from "./case";
 import type { Connection, Duplicates, EventKind, LeasePhase, Policy, Stretch } from "./result";
@@ -10,58 +10,64 @@ export interface Running {
   readonly node: string;
 }
 
-/** Notes an event of the case at this moment. */
+/** Records a timeline event at the current time. */
 export type Mark = (kind: EventKind, what: string) => void;
 
-/** What was recorded while a case ran. */
+/** The data recorded while a case ran. */
 export interface Evidence {
   readonly stretches: readonly Stretch[];
   readonly connections: readonly Connection[];
   readonly phases: readonly LeasePhase[];
   readonly duplicates: Duplicates;
-  /** When orders of workers with a lease came to the exchange. */
+  /** Times at which leased workers' orders reached the exchange. */
   readonly workerOrders: readonly number[];
-  /** Milliseconds at most for which two workers with a lease ran since the run before this one, or since the drill began. */
+  /** Upper bound on the overlap of leased workers since the previous run, or since the drill began. */
   readonly overlapBeforeMs: number;
-  /** Ingestion runs of the leased worker that ran last. A stale run of another worker blocks them. */
+  /** Number of ingestion runs written by the last leased worker. Another worker's stale run would block them. */
   readonly lastWorkerRuns: number;
 }
 
 export interface Observation {
-  /** When it began. */
+  /** When the observation began. */
   readonly from: number;
-  /** Ends the observation, and collects the evidence until then. @throws Error when a source does not answer: then the case proves nothing */
+  /**
+   * Ends the observation and collects the evidence up to `to`.
+   * @throws Error if a source does not respond, which makes the run inconclusive
+   */
   readonly end: (to: number) => Promise<Evidence>;
   /** Ends the observation without collecting evidence. */
   readonly abandon: () => Promise<void>;
 }
 
-/** A fault that has begun, or an act that was done. */
+/** The result of injecting a fault or performing an operator action. */
 export interface Performed {
-  /** What Nomad said when it refused. */
+  /** Nomad's error message, if it rejected the request. */
   readonly refused?: string;
-  /** Called just before the heal. @throws Error when the fault took no effect, so the case proves nothing */
+  /** Verifies, just before the heal, that the fault took effect. @throws Error if it did not */
   readonly confirm?: () => Promise<void>;
-  /** Undoes a fault or change that lasts. */
+  /** Reverts a lasting fault or change. */
   readonly heal?: () => Promise<void>;
 }
 
 export interface Scene {
   /** Milliseconds on the clock of the workers' timestamps. */
   readonly now: () => number;
-  /** @throws Interrupted when the drill is to end */
+  /** Sleeps for the given time. @throws Interrupted when the drill is aborted */
   readonly wait: (time: Duration) => Promise<void>;
-  /** What is not well about the platform or its worker, and what is still under way; the plain policy's job is not looked at. */
+  /** Returns the platform's health problems and unfinished operations. The plain job is ignored. */
   readonly problems: () => Promise<readonly string[]>;
   readonly running: (policy: Policy) => readonly Running[];
-  /** Establishes the conditions of a case: all well, both workers on one node, the leader where it should be. @throws Error when it cannot in time */
+  /**
+   * Establishes a case's preconditions: a healthy lab, both workers on one node, and the required Nomad leader.
+   * @throws Error after a timeout
+   */
   readonly arrange: (given: Given) => Promise<void>;
   /** Begins to record the order stream and the workers' ticks. */
   readonly observe: () => Promise<Observation>;
-  /** Begins a fault or does an act. */
+  /** Injects a fault or performs an operator action. */
   readonly perform: (step: Exclude<Step, { readonly wait: Duration }>, mark: Mark) => Promise<Performed>;
   /** Undoes every fault that is left, even after an error. */
   readonly healAll: () => Promise<void>;
-  /** Undoes what `arrange` or an act of this case changed for good. */
+  /** Reverts the persistent changes that `arrange` or an operator action made. */
   readonly restore: () => Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** One drill from its beginning to its report: what the command and the end-to-end tests run. */
+/** Runs the singleton drill from setup to report. Used by the command and the end-to-end tests. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment, Lab } from "../../environments/schema";
@@ -16,18 +16,21 @@ import { ResultFolder } from "./result-folder";
 
 export interface SingletonOptions {
   readonly cases: readonly DrillCase[];
-  /** Of those that were asked for, without a run. */
+  /** Requested cases that --skip-long skips. The report lists them as not run. */
   readonly leftOut?: readonly DrillCase[];
   readonly repetitions: number;
-  /** Go on with the newest drill that there is: `its` cases and repetitions, or `these`, which may be more repetitions than it was begun with. @default a new drill */
+  /**
+   * Resumes the newest drill, with `its` original cases and repetitions, or with `these` options' (which may add
+   * repetitions). @default start a new drill
+   */
   readonly goOn?: "its" | "these";
-  /** Of the drill that goes on: their runs are made again. @default none */
+  /** Cases whose runs are repeated when a drill resumes. @default none */
   readonly again?: readonly DrillCase[];
   readonly progress: Progress;
   readonly signal: AbortSignal;
-  /** @default the lab of this machine */
+  /** Opens the lab to drill. @default the local lab */
   readonly open?: (...at: Parameters<typeof openLabScene>) => Promise<Omit<OpenedScene, "workers">>;
-  /** Folder of all drills. @default .gvfx/lab/drill */
+  /** Folder that contains every drill's results folder. @default .gvfx/lab/drill */
   readonly parent?: string;
 }
 
@@ -38,7 +41,7 @@ export interface Finished {
 
 export async function drillSingleton(env: Environment, lab: Lab, options: SingletonOptions): Promise<Finished> {
   const { cases, repetitions, goOn, again = [], progress, signal, open = openLabScene, parent } = options;
-  // Before the lab is touched: a drill that cannot go on says so at once.
+  // Load the earlier drill before touching the lab, so that one that cannot resume fails immediately.
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
     earlier &&
@@ -83,7 +86,7 @@ async function newReport(
   };
 }
 
-/** The report for people and the one for programs. @returns the former's path */
+/** Writes report.html and report.json, and returns the path of report.html. */
 export function writeReport(folder: string, report: DrillReport): string {
   const page = join(folder, "report.html");
   writeFileSync(page, drillPage(report));

@@ -1,4 +1,4 @@
-/** Reads what workers tick on every node while they do, by a program that runs in the node for half a minute at a time. */
+/** Streams the workers' ticks from every node, using a program that runs on the node for 30 s at a time. */
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
@@ -10,16 +10,19 @@ import type { DrillClock } from "./clock";
 import type { TickRecord } from "./tick-record";
 import { parseJson } from "../command/json";
 
-/** A node that was stopped is asked again. */
+/** Delay before the reader is restarted on a node, for example after the node was stopped. */
 const AGAIN_AFTER = Duration.ms(500);
-/** A node that is back answers at once; one that does not by then hides what its worker did. */
+/**
+ * Time allowed for reading a node's ticks. A recovered node responds immediately; after this time, its worker's
+ * activity is unknown.
+ */
 const CAUGHT_UP_WITHIN = Duration.seconds(30);
 
 /**
- * Every 200 ms each file's new whole lines, and that a look was taken. It ends by itself: what a client's
- * end leaves running in a container must not run for ever. What was written before the drill began is
- * left out, but for the newest 8 KiB of each file. How far each was read comes by standard input: an
- * argument holds 128 KiB, which is some hundred files.
+ * Python program that prints each tick file's new complete lines, and a scan timestamp, every 200 ms. It exits by
+ * itself, because a process in a container outlives a disconnected client. Of what was written before the drill, it
+ * reads only the last 8 KiB per file. File offsets arrive on standard input, because an argument is limited to 128 KiB,
+ * which is a few hundred files.
  */
 const PROGRAM = String.raw`
 import glob, json, os, sys, time
@@ -63,7 +66,7 @@ const lineSchema = z.union([
 export interface TickReaderProps {
   readonly engine: Engine;
   readonly nodes: readonly Machine[];
-  /** Folder of Nomad's data on a node. */
+  /** Nomad's data directory on a node. */
   readonly dataDir: string;
   readonly record: TickRecord;
   readonly clock: DrillClock;
@@ -86,8 +89,8 @@ export class TickReader {
   }
 
   /**
-   * Waits until everything that was written before now has been read.
-   * @throws Error when a node is not to be read: what its worker did cannot be known
+   * Waits until all ticks written so far have been read.
+   * @throws Error if a node cannot be read, which leaves its worker's activity unknown
    */
   async caughtUp(): Promise<void> {
     const { nodes, clock } = this.props;
@@ -131,10 +134,10 @@ export class TickReader {
     }
   }
 
-  /** @returns whether a look was complete */
+  /** Handles one line of the reader's output. Returns true if the line marks a completed scan. */
   private take(node: string, line: string, offsets: Record<string, number>): boolean {
     const parsed = lineSchema.safeParse(parseJson(line));
-    // Anything else is what the engine says of a machine that is stopped or stands still.
+    // Any other line is a Docker error about a stopped or paused machine.
     if (!parsed.success) return false;
     const { data } = parsed;
     if ("path" in data) {
@@ -150,7 +153,7 @@ export class TickReader {
   }
 }
 
-/** Undefined where the engine's kernel is another one: Docker Desktop. */
+/** Returns this kernel's boot id, or undefined on a host without one, as with Docker Desktop. */
 function ownBootId(): string | undefined {
   try {
     return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();

@@ -1,4 +1,4 @@
-/** Who ticked when: every line that the workers wrote, by file, and what follows from them. */
+/** Stores the workers' ticks by file, and derives from them which workers ran when. */
 import { JOBS } from "../../contracts/services";
 import { readTicks, stretchesOf, type Tick } from "./analysis-ticks";
 import { FROZEN_AFTER_MS, POLICIES, type Policy, type Stretch } from "./result";
@@ -7,7 +7,10 @@ import type { Running } from "./scene";
 export const PLAIN_JOB = `${JOBS.worker}-plain`;
 const POLICY_OF_JOB: Readonly<Record<string, Policy | undefined>> = { [JOBS.worker]: "lease", [PLAIN_JOB]: "plain" };
 
-/** A tick is written every 100 ms, read every 200, and comes through a pipe of the engine. */
+/**
+ * Maximum age of a running worker's newest tick. Ticks are written every 100 ms, read every 200 ms, and piped through
+ * Docker.
+ */
 export const SEEN_WITHIN_MS = 1_000;
 
 interface TickFile {
@@ -20,17 +23,20 @@ export function policyOfJob(job: string | undefined): Policy | undefined {
   return job === undefined ? undefined : POLICY_OF_JOB[job];
 }
 
-/** `.../ticks.<job>.<instance>.log`, as the worker's double names it; undefined for a job that is no worker of the drill. */
+/**
+ * Returns the policy of a tick file named `.../ticks.<job>.<instance>.log`, or undefined if the job is not one of the
+ * drill's workers.
+ */
 export function policyOfFile(path: string): Policy | undefined {
   return policyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
 }
 
 export class TickRecord {
   private readonly files = new Map<string, TickFile>();
-  /** Lines that are no ticks, by file, and how many of them were complained about. */
+  /** Invalid lines by file, and how many of them have already been reported. */
   private readonly unreadable = new Map<string, { readonly lines: readonly string[]; readonly told: number }>();
 
-  /** Takes whole lines that were added to a file. */
+  /** Parses and stores complete lines that were appended to a tick file. */
   take(node: string, path: string, text: string): void {
     const policy = policyOfFile(path);
     if (!policy) return;
@@ -45,8 +51,9 @@ export class TickRecord {
   }
 
   /**
-   * The first line of a file may be cut, because only the file's end is read. So may the last line of a killed worker.
-   * @throws Error that names files with more, once for each line: a worker may have run at a time that it hides
+   * Checks the tick files for invalid lines. One per file is tolerated: the first line may be truncated because only
+   * the file's end is read, and so may a killed worker's last.
+   * @throws Error naming the files with more, since those lines could hide a running worker; each line is reported once
    */
   checkReadable(): void {
     const bad = [...this.unreadable].filter(([, { lines, told }]) => lines.length > Math.max(1, told));
@@ -57,7 +64,7 @@ export class TickRecord {
       );
   }
 
-  /** Ticks from before that time are needed no more. */
+  /** Discards ticks older than `at`. */
   forgetBefore(at: number): void {
     for (const [key, file] of this.files) {
       file.ticks = file.ticks.filter((tick) => tick.at >= at);
@@ -65,7 +72,7 @@ export class TickRecord {
     }
   }
 
-  /** Every stretch that touches the window, whole. */
+  /** Returns every running interval that touches the window, unclipped. */
   stretches(from: number, to: number): Stretch[] {
     return POLICIES.flatMap((policy) =>
       [...this.files.values()]
@@ -76,7 +83,10 @@ export class TickRecord {
       .sort((a, b) => a.from - b.from);
   }
 
-  /** By how much the wall clock of the policy's newest tick is ahead of the monotonic one, in milliseconds; undefined when there is none. */
+  /**
+   * Returns the wall clock minus the monotonic clock of the policy's newest tick, in milliseconds; undefined if there
+   * is no tick.
+   */
   wallAhead(policy: Policy): number | undefined {
     const last = [...this.files.values()]
       .flatMap((file) => (file.policy === policy ? (file.ticks.at(-1) ?? []) : []))
@@ -84,7 +94,7 @@ export class TickRecord {
     return last && last.wall - last.at;
   }
 
-  /** Workers that run now, as far as can be seen. */
+  /** Returns the policy's workers that have ticked recently enough to count as running. */
   running(policy: Policy, now: number): Running[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);

@@ -1,4 +1,4 @@
-/** The two jobs of a drill in a lab: the platform's worker, and the plain one beside it. */
+/** Operates on the drill's two Nomad jobs: the platform's leased worker, and the plain worker for comparison. */
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { Engine } from "../systems/docker";
@@ -15,7 +15,7 @@ export interface WorkerTask {
   readonly job: string;
   readonly allocation: string;
   readonly node: Machine;
-  /** Name of its container in the node's engine. */
+  /** Name of the task's container in the node's Docker daemon. */
   readonly container: string;
 }
 
@@ -36,20 +36,22 @@ export class WorkerJobs {
     readonly operator: NomadOperator,
   ) {}
 
-  /** @throws WorkerMissing */
+  /** Returns the leased worker's job as registered. @throws WorkerMissing */
   async leased(): Promise<RegisteredJob> {
     const job = await this.operator.job(JOBS.worker);
     if (!job) throw new WorkerMissing();
     return job;
   }
 
-  /** The two as they are registered; the plain one may be missing. */
+  /** Returns both worker jobs as registered, omitting the plain one if it does not exist. */
   async both(): Promise<RegisteredJob[]> {
     const plain = await this.operator.job(PLAIN_JOB);
     return [await this.leased(), ...(plain ? [plain] : [])];
   }
 
-  /** Registers the plain job again, beside the other one. A new job has no earlier restarts, which would delay the next one. */
+  /**
+   * Recreates the plain job with an affinity for `node`. A new job has no restart history to delay its next restart.
+   */
   async placePlain(node: string): Promise<void> {
     await this.removePlain();
     await this.operator.register(plainJob(original(await this.leased()), this.env, node));
@@ -64,9 +66,10 @@ export class WorkerJobs {
   }
 
   /**
-   * Takes back what a drill changed of the platform's worker.
-   * @param versions undo a mere new version, too; between two cases it may stay, because each change is a hand-over
-   * @returns whether anything was changed
+   * Reverts the drill's changes to the leased worker's job.
+   * @param versions also revert a change of version only, which can stay between cases because every change causes a
+   * handover
+   * @returns whether the job was changed
    */
   async restoreLeased({ versions }: { readonly versions: boolean }): Promise<boolean> {
     const job = await this.leased();
@@ -79,7 +82,7 @@ export class WorkerJobs {
     return (await this.client.allocations()).filter(({ jobId }) => jobId === job);
   }
 
-  /** Allocations that run and should. */
+  /** Returns a job's allocations that are running and desired to run. */
   async current(job: string): Promise<NomadAllocation[]> {
     return (await this.allocations(job)).filter(({ status, desired }) => status === "running" && desired === "run");
   }
@@ -95,7 +98,7 @@ export class WorkerJobs {
     await this.client.restartAllocation(allocation);
   }
 
-  /** The end of what a task of the platform's worker wrote; undefined when Nomad has it no more. */
+  /** Returns the last `bytes` of a worker task's log, or undefined if Nomad no longer has it. */
   async log(allocation: string, stream: "stdout" | "stderr", bytes: number): Promise<string | undefined> {
     return this.client.taskLog(allocation, TASK, stream, bytes);
   }

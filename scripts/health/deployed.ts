@@ -8,11 +8,14 @@ import { lookAtPlatform } from "./status/look";
 import { jobsOf, platformProblems, type PlatformSeen, type Problem } from "./status/report";
 import { platformSources } from "./status/sources";
 
-/** Terraform does not wait for system jobs, whose images may still be downloading. */
+/**
+ * Time allowed for the platform to become healthy. Terraform does not wait for system jobs, whose images may still be
+ * downloading.
+ */
 const DEADLINE = Duration.minutes(3);
 const INTERVAL = Duration.seconds(3);
 
-/** What could not be checked counts as a problem. */
+/** Returns the platform's problems after a deploy. Anything that could not be checked counts as one. */
 export function findDeployProblems(seen: PlatformSeen, hints: CommandHints): Problem[] {
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unasked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
@@ -23,7 +26,10 @@ export function findDeployProblems(seen: PlatformSeen, hints: CommandHints): Pro
   return [...platformProblems({ ...seen, lease }, jobsOf(seen), hints), ...unchecked];
 }
 
-/** @returns a summary @throws ProblemError that lists what is still unhealthy at the deadline */
+/**
+ * Polls until the platform is healthy, and returns a one-line summary.
+ * @throws ProblemError listing what is still unhealthy at the deadline
+ */
 export async function waitUntilHealthy(connection: Connection, signal: AbortSignal): Promise<string> {
   const hints = commandHints(connection.env);
   const seen = await pollUntil(

@@ -1,4 +1,4 @@
-/** `gvfx drill failover`, `data-plane` and `inference`: what users and data go through when something is taken away. */
+/** `gvfx drill failover`, `data-plane` and `inference`: measure the effect of a failure on users and data. */
 import { randomBytes } from "node:crypto";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
@@ -13,18 +13,18 @@ import { dataPlane } from "./data-plane";
 import { failover, type DrillOutcome } from "./failover";
 import { inference, type InferenceWorld } from "./inference";
 
-/** As large as a small model: more than one part of an upload would be, and read back in a moment. */
+/** Size of the test artifact: that of a small model, and still quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
 
 export interface DrillsDependencies extends AcceptanceDependencies {
-  /** @default the environment's */
+  /** Creates the interface through which a drill acts on the cluster. @default drillWorld */
   readonly world?: (connection: Connection, signal: AbortSignal) => InferenceWorld | Promise<InferenceWorld>;
 }
 
 interface Drill {
   readonly name: string;
   readonly description: string;
-  /** Runs in a lab alone: it kills a machine. */
+  /** Restricts the drill to a lab, because it kills a machine. */
   readonly labOnly?: true;
   run(
     world: InferenceWorld,

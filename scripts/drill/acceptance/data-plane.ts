@@ -1,4 +1,7 @@
-/** `gvfx drill data-plane`: Postgres, MinIO and Convex are restarted, one after the other, under reads and writes; nothing that was acknowledged may be lost. */
+/**
+ * `gvfx drill data-plane`: restarts Postgres, MinIO and Convex in turn under read and write load, and checks that no
+ * acknowledged write is lost.
+ */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
@@ -9,12 +12,15 @@ import { startWatch, figuresOf, laneOf, type Target } from "./watch";
 import type { DrillWorld } from "./world";
 
 const RESTARTED = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
-/** A start of Postgres with its write-ahead log, of MinIO and of Convex, which waits for both. */
+/** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
 const BACK_WITHIN_MS = 120_000;
-/** Answers before the first restart, and between two, that show that all is well. */
+/** Time under load before the first restart and between restarts, to show that requests succeed. */
 const STEADY_MS = 5_000;
 
-/** @param artefact what is stored in place of a model, and fetched again after everything */
+/**
+ * Runs the data plane drill.
+ * @param artefact stands in for a model: it is stored first, and read back after all restarts
+ */
 export async function dataPlane(
   world: DrillWorld,
   artefact: string,
@@ -27,7 +33,7 @@ export async function dataPlane(
   const stored = new Map<string, string>();
   let number = 0;
   const model = await files.store(artefact);
-  // An answer to store() is an acknowledgement: what it was for must be there ever after.
+  // A response to store() is an acknowledgement: the file must remain readable from then on.
   const writer: Target = {
     label: "writes",
     async ask() {

@@ -1,4 +1,4 @@
-/** The drills' world on the real machines. */
+/** Implements the acceptance drills' interface against a real cluster. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
@@ -20,20 +20,23 @@ import type { Files } from "./world";
 import { requestApp } from "../../systems/app/request";
 import { callFunction } from "../../systems/convex/functions";
 
-/** A slower answer has failed a user. */
+/** A slower response counts as a failed user request. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
-/** The double trains 1,000 steps in 200 ms; the app's own takes longer. */
+/** Steps in the drill's long training run. The test double trains 1,000 steps in 200 ms; the real app is slower. */
 const TRAINING_STEPS = 50_000;
-/** Enough for an artifact; its quality does not matter. */
+/** Training steps for the inference model: enough to produce an artifact, whose quality does not matter. */
 const MODEL_STEPS = 100;
-/** The answer of a training, and the input of an inference. */
+/** A trained model, as a training run returns it and an inference request takes it. */
 const modelSchema = z.object({ artifact_base64: z.string(), artifact_checksum: z.string() });
 const TRAINING_TIMEOUT = Duration.minutes(20);
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Creates the clients and operations that the acceptance drills use.
+ * @throws MissingCredential, or Error when a lab is not running
+ */
 export function drillWorld(connection: Connection, signal: AbortSignal): InferenceWorld {
   const { env } = connection;
-  // The management token: the drills drain nodes.
+  // Draining a node requires the management token.
   const nomad = new NomadOperator(connection.nomad("management"));
   const { data } = backfillAccess(connection, "nomad", signal);
   const lease = leaseAccess(connection);
@@ -71,7 +74,7 @@ export function drillWorld(connection: Connection, signal: AbortSignal): Inferen
     restartCopy: (id) => nomad.restartAllocation(id),
     longestIngestionGap: (since) => longestIngestionGap(data, pairs, since),
     files: convexFiles(convexAddress(connection, "nomad"), signal),
-    // In production the service infers by a model alone (strict inference): a small one is trained first, once.
+    // In production the service requires a model (strict inference), so a small one is trained on first use.
     infer: async (gateway) =>
       void (await post(
         `${rl.get(gateway)}/inference`,
@@ -100,7 +103,7 @@ async function answers(url: string): Promise<void> {
   if (status !== 200) throw new Error(`answered ${status}`);
 }
 
-/** @returns the answer's body */
+/** Posts JSON and returns the response body. Throws unless the status is 200. */
 async function post(url: string, body: object, responseTimeout: Duration): Promise<string> {
   const { status, text } = await requestApp(url, { body, responseTimeout });
   if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
@@ -130,7 +133,10 @@ const candles = () =>
     volume: 10,
   }));
 
-/** Files by the app's own functions (convex/storage.ts): a row in Postgres and an object in MinIO each. */
+/**
+ * Returns a file store that uses the app's Convex functions (convex/storage.ts). Each file is a row in Postgres and an
+ * object in MinIO.
+ */
 function convexFiles(address: string, signal: AbortSignal): Files {
   const calls = convexCalls(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
@@ -152,7 +158,7 @@ function convexFiles(address: string, signal: AbortSignal): Files {
     async fetch(id) {
       const url = (await calls.query("storage:getFileUrl", { storageId: id })) as string | null;
       if (url === null) return undefined;
-      // The address that Convex gives is the cluster's own.
+      // The URL that Convex returns has a cluster-internal host, so only its path is used.
       const { status, text } = await request(`${address}${new URL(url).pathname}`, { responseTimeout: ANSWER_TIMEOUT });
       if (status === 404) return undefined;
       if (status !== 200) throw new Error(`the file answered ${status}`);

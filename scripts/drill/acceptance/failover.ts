@@ -1,4 +1,7 @@
-/** `gvfx drill failover` empties an app node, then the worker's node. Everything must move to the other node, and come back. */
+/**
+ * `gvfx drill failover`: drains an app node, then the worker's node. Each time, the jobs must move to the other node
+ * and regain their replica counts.
+ */
 import { JOBS } from "../../../contracts/services";
 import { fail, pass, type Outcome } from "../../command/outcome";
 import type { Checked, Figure, Lane } from "../../health/acceptance/result";
@@ -6,14 +9,20 @@ import { errorMessage } from "../../command/format";
 import { catchMessage, startWatch, figuresOf, laneOf, longestOutage } from "./watch";
 import type { Copy, DrillWorld } from "./world";
 
-/** What moves: the data plane is pinned to its node, and system jobs are on both. */
+/** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
 const MOVES: readonly string[] = [JOBS.api, JOBS.frontend, JOBS.rlService, JOBS.worker];
-/** A planned hand-over of the worker, plus the second between two of its rows. */
+/** Longest ingestion gap allowed: a planned worker handover, plus the second between two rows. */
 const WORKER_GAP_MS = 6_000;
-/** A drain waits for calls in flight; no training runs during this drill. */
+/**
+ * Default timeout for the cluster to converge. A drain waits for requests in flight, but no training runs in this
+ * drill.
+ */
 const WITHIN_MS = 180_000;
 const LOOK_EVERY_MS = 1_000;
-/** Time until the gateways know a replacement copy, as long as Nomad's own drain waits (migrate.min_healthy_time of the jobs). */
+/**
+ * Time for the gateways to discover a replacement replica. Nomad's own drain waits as long (the jobs'
+ * migrate.min_healthy_time).
+ */
 const SETTLES_MS = 10_000;
 
 export interface DrillOutcome {
@@ -27,7 +36,10 @@ export function failPrecondition(title: string, detail: string, fix: string): Dr
   return { checks: [{ id: "before", title, outcome: fail(detail, fix) }], figures: [], lanes: [] };
 }
 
-/** @param signal ends the drill; closed nodes are opened again */
+/**
+ * Runs the failover drill.
+ * @param signal aborts the drill; ineligible nodes are made eligible again
+ */
 export async function failover(
   world: DrillWorld,
   say: (line: string) => void,
@@ -75,7 +87,7 @@ export async function failover(
         title: `after ${node} is eligible again, every job has as many replicas as before`,
         outcome: await within(world, signal, async () => lacking(before, await world.copies())),
       });
-      // The next act stops copies at once, and may begin with the replacements of this one.
+      // The next round stops allocations immediately, possibly the replacements that this round just started.
       await clock.wait(SETTLES_MS);
       const gap = await world.longestIngestionGap(since);
       gaps.push({
@@ -86,7 +98,7 @@ export async function failover(
       });
     }
   } finally {
-    // Also after a failure: a node that stays closed goes unnoticed until the other one is lost.
+    // Also after a failure: a node left ineligible goes unnoticed until the other node is lost.
     for (const node of appNodes) await world.open(node).catch(() => undefined);
     watch.stop();
   }
@@ -125,7 +137,10 @@ export async function failover(
   };
 }
 
-/** The data plane stays where its data is: its node is closed, and the jobs that can move are stopped there, one after the other. */
+/**
+ * Moves the movable jobs off a node, and waits until they run elsewhere. The data plane must stay with its data, so the
+ * data node is not drained: it is marked ineligible, and the movable allocations are stopped in rounds.
+ */
 async function emptied(world: DrillWorld, node: string, signal: AbortSignal): Promise<Outcome> {
   if (node !== world.dataNode) await world.drain(node);
   else {
@@ -154,7 +169,10 @@ async function emptied(world: DrillWorld, node: string, signal: AbortSignal): Pr
   });
 }
 
-/** Like a drain: stops one copy of each job, and the next one once the replacement is well. @returns what went wrong; undefined when nothing did */
+/**
+ * Imitates a drain: stops one allocation per job, and the next once its replacement is healthy.
+ * @returns the failed outcome, or undefined on success
+ */
 async function movedOneByOne(world: DrillWorld, node: string, signal: AbortSignal): Promise<Outcome | undefined> {
   for (;;) {
     signal.throwIfAborted();
@@ -174,7 +192,7 @@ async function movedOneByOne(world: DrillWorld, node: string, signal: AbortSigna
   }
 }
 
-/** Jobs that have fewer copies than before. */
+/** Describes each movable job that has fewer replicas than before. */
 function lacking(before: readonly Copy[], now: readonly Copy[]): string[] {
   const count = (copies: readonly Copy[], job: string): number => copies.filter((copy) => copy.job === job).length;
   return MOVES.filter((job) => count(now, job) < count(before, job)).map(
@@ -182,7 +200,7 @@ function lacking(before: readonly Copy[], now: readonly Copy[]): string[] {
   );
 }
 
-/** Passes once no problem is left. */
+/** Polls until `problems` returns none (pass) or `ms` milliseconds have elapsed (fail). */
 export async function within(
   { clock }: DrillWorld,
   signal: AbortSignal,

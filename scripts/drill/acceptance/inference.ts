@@ -1,6 +1,7 @@
 /**
- * `gvfx drill inference`: an app node is lost while the RL service infers and trains. What was in flight there fails
- * where the caller sees it, and is not repeated (an inference that is asked twice may trade twice); all else goes on.
+ * `gvfx drill inference`: kills an app node while the RL service runs inference and training. Requests in flight on
+ * that node must fail visibly and not be retried, because a repeated inference may trade twice. All other requests must
+ * succeed.
  */
 import { fail, pass } from "../../command/outcome";
 import type { Checked } from "../../health/acceptance/result";
@@ -10,26 +11,29 @@ import type { DrillWorld } from "./world";
 import { JOBS } from "../../../contracts/services";
 
 export interface InferenceWorld extends DrillWorld {
-  /** One inference by the gateway of a node. @throws Error when it fails */
+  /** Requests one inference through the named node's gateway. @throws Error when it fails */
   infer(gateway: string): Promise<void>;
-  /** One training of some seconds by the gateway of a node. @throws Error when it fails */
+  /** Runs a training of several seconds through the named node's gateway. @throws Error when it fails */
   train(gateway: string): Promise<void>;
-  /** Ends a node without a word. */
+  /** Kills a node without a graceful shutdown. */
   kill(node: string): Promise<void>;
-  /** Starts it again. */
+  /** Starts a killed node again. */
   heal(node: string): Promise<void>;
 }
 
-/** Three checks of HAProxy a second apart, and one question that waits for the first of them (docs/decisions/0002-gateway.md). */
+/**
+ * Longest inference outage allowed: three HAProxy health checks a second apart, plus one request that waits for the
+ * first of them (docs/decisions/0002-gateway.md).
+ */
 const OUTAGE_MS = 10_000;
-/** Until a training has reached its copy, and the gateway counts it. */
+/** Time for a training request to reach its replica and be counted by the gateway. */
 const APART_MS = 500;
-/** Answers before the loss, which show that all is well. */
+/** Time under load before the node is killed, to show that requests succeed. */
 const BEFORE_LOSS_MS = 3_000;
-/** As long as Nomad needs to miss a node, and its copy to be placed or the node to be back. */
+/** Time for Nomad to detect the lost node, and then for its replica to be rescheduled or the node to return. */
 const BACK_WITHIN_MS = 180_000;
 
-/** The node without the data is lost: its gateway with it, so the other one is asked. */
+/** Runs the inference drill. It kills the app node without data, so requests use the data node's gateway. */
 export async function inference(
   world: InferenceWorld,
   say: (line: string) => void,
@@ -48,11 +52,12 @@ export async function inference(
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
   const inferences: Target = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
-  // The first one needs a model, whose training must not be among those that count.
+  // The first inference trains a model. That training must finish before the two that are measured.
   const unable = await catchMessage(world.infer(dataNode));
   if (unable !== undefined)
     return failPrecondition("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
-  // Two at once go to two copies: the gateway gives a call to the copy with fewer. Nothing else is asked meanwhile.
+  // Two concurrent trainings go to different replicas, because the gateway picks the replica with fewer requests.
+  // Nothing else is requested meanwhile.
   const trainings: Promise<string | undefined>[] = [];
   for (let n = 0; n < 2; n++) {
     trainings.push(catchMessage(world.train(dataNode)));

@@ -1,16 +1,19 @@
-/** The longest time without an order book from the worker. */
+/** Measures the longest time in which the worker wrote no order book. */
 import type { MarketData } from "../../data/backfill/market-data";
 
 /** How far before `since` to search for the row that starts a gap. */
 const LOOK_BACK_MS = 10_000;
 
-/** Milliseconds, between `since` and now. A gap that spans `since` counts in full: a stopped worker loses rows from before it. */
+/**
+ * Returns the longest ingestion gap between `since` and now, in milliseconds. A gap that spans `since` counts in full,
+ * because a stopped worker also loses rows from before the stop.
+ */
 export async function longestIngestionGap(
   data: Pick<MarketData, "now" | "times">,
   pairs: readonly string[],
   since: number,
 ): Promise<number> {
-  // Read first: the time that a slow query takes is no gap.
+  // Read the time first, so that a slow query does not count as a gap.
   const now = await data.now();
   const rows = await Promise.all(pairs.map((pair) => data.times("orderbook", pair, since - LOOK_BACK_MS)));
   const written = rows.flat();

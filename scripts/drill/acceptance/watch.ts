@@ -1,19 +1,19 @@
-/** Asks several things again and again, and keeps when each answered: what users would have seen while something was broken. */
+/** Probes targets repeatedly and records each result, to show what users would have seen during a fault. */
 import type { Figure, Lane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 
 export interface Target {
-  /** "api by server-1". */
+  /** Display name, such as "API by server-1". */
   readonly label: string;
-  /** @throws Error when it does not work */
+  /** Sends one probe. @throws Error when it fails */
   ask(signal: AbortSignal): Promise<void>;
 }
 
 export interface Sample {
-  /** Milliseconds since the watch began, when it was asked. */
+  /** When the probe was sent, in milliseconds since probing began. */
   readonly at: number;
   readonly tookMs: number;
-  /** Undefined when it worked. */
+  /** Error message; undefined if the probe succeeded. */
   readonly failure: string | undefined;
 }
 
@@ -22,14 +22,14 @@ export interface Watched {
   readonly samples: readonly Sample[];
 }
 
-/** @returns the error's message; undefined on success */
+/** Awaits `work` and returns its error message, or undefined on success. */
 export function catchMessage(work: Promise<unknown>): Promise<string | undefined> {
   return work.then(() => undefined, errorMessage);
 }
 
 /**
  * Probes each target until `signal` aborts or `stop` is called. `done` waits for probes in flight.
- * @param everyMs between two probes of a target that answers in time
+ * @param everyMs interval between probes of a target that responds in time
  */
 export function startWatch(
   targets: readonly Target[],
@@ -53,7 +53,9 @@ export function startWatch(
   return { done: Promise.all(targets.map(probe)), stop: () => stopped.abort() };
 }
 
-/** Longest time from an answer to the next one with a failure in between: 0 when none failed. Milliseconds. */
+/**
+ * Returns the longest time between two successful probes with a failure in between, in milliseconds; 0 if none failed.
+ */
 export function longestOutage({ samples }: Watched): number {
   let longest = 0;
   let lastGood = 0;
@@ -70,7 +72,7 @@ export function longestOutage({ samples }: Watched): number {
   return failed && end ? Math.max(longest, end.at + end.tookMs - lastGood) : longest;
 }
 
-/** A bar for each run of answers and of failures. */
+/** Returns a timeline lane with one bar per sequence of successful or failed probes. */
 export function laneOf({ label, samples }: Watched): Lane {
   const stretches: { from: number; to: number; kind: "good" | "bad"; what: string }[] = [];
   for (const { at, tookMs, failure } of samples) {

@@ -1,7 +1,7 @@
-/** What the acceptance drills see and do, as an interface: a lab or a cluster in earnest, memory in tests. */
+/** The interface through which acceptance drills observe and change a cluster. Tests implement it in memory. */
 import type { Target } from "./watch";
 
-/** An allocation of one of the platform's jobs that runs, and whose checks pass where it has any. */
+/** A running allocation of a platform job whose health checks, if any, pass. */
 export interface Copy {
   readonly id: string;
   readonly job: string;
@@ -9,9 +9,9 @@ export interface Copy {
 }
 
 export interface Files {
-  /** Stores a text, and returns once it is acknowledged. @returns its id */
+  /** Stores a text file, and returns its id once the write is acknowledged. */
   store(content: string): Promise<string>;
-  /** Undefined when there is none. */
+  /** Returns a file's content, or undefined if it does not exist. */
   fetch(id: string): Promise<string | undefined>;
   remove(id: string): Promise<void>;
 }
@@ -20,26 +20,26 @@ export interface DrillWorld {
   readonly appNodes: readonly string[];
   /** App node that Postgres, MinIO and Convex are pinned to. */
   readonly dataNode: string;
-  /** What users reach, by each gateway. */
+  /** The endpoints that users reach, through each gateway. */
   readonly targets: readonly Target[];
   copies(): Promise<readonly Copy[]>;
-  /** Node of the worker that holds the lease; undefined while nobody does. */
+  /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */
   workerNode(): Promise<string | undefined>;
   /** Moves everything but system jobs off a node. */
   drain(node: string): Promise<void>;
-  /** Lets nothing new on a node; what runs there stays. */
+  /** Marks a node ineligible for scheduling. Its running allocations stay. */
   close(node: string): Promise<void>;
   open(node: string): Promise<void>;
-  /** Stops an allocation, which is placed anew. */
+  /** Stops an allocation, which Nomad then reschedules. */
   stopCopy(id: string): Promise<void>;
   /** Restarts an allocation's tasks in place. */
   restartCopy(id: string): Promise<void>;
-  /** Longest time between two rows that a worker wrote, from a moment (milliseconds since 1970) until now. */
+  /** Returns the longest time between two rows written by a worker, from `since` (epoch milliseconds) until now. */
   longestIngestionGap(since: number): Promise<number>;
   readonly files: Files;
   readonly clock: {
-    /** Milliseconds that only go forward. */ now(): number;
-    /** Milliseconds since 1970. */ wall(): number;
+    /** Monotonic milliseconds. */ now(): number;
+    /** Epoch milliseconds. */ wall(): number;
     wait(ms: number): Promise<void>;
   };
 }

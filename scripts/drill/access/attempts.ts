@@ -1,4 +1,4 @@
-/** What is tried, and what the policy says of it. */
+/** Lists the connections that the access drill attempts, and whether the tailnet policy grants each. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Party } from "../../../constructs/tailnet/parties";
 import { mayReach } from "../../../constructs/tailnet/may-reach";
@@ -10,10 +10,10 @@ export interface Attempt {
   readonly granted: boolean;
 }
 
-/** One port that no grant names stands for all others. */
+/** A port that no grant names. It represents all such ports. */
 const ANY_OTHER = 9;
 
-/** Every TCP port that any grant names, of ranges both ends, and those of SSH and of what listens nowhere. */
+/** Returns the TCP ports to test: each one that a grant names (both ends of a range), SSH, and one unlisted port. */
 export function triedPorts({ grants }: Pick<TailnetPolicy, "grants">): number[] {
   const named = grants.flatMap(({ ip }) =>
     ip.flatMap((entry) => /^tcp:(\d+)(?:-(\d+))?$/.exec(entry)?.slice(1) ?? []).flatMap((port) => port ?? []),
@@ -22,10 +22,10 @@ export function triedPorts({ grants }: Pick<TailnetPolicy, "grants">): number[] 
 }
 
 /**
- * Only what the platform's policy decides is tried: a machine that keeps its own identity is also subject to the
- * operator's rules, so nothing counts as denied on it.
- * @param machines of the environment; what others' machines say to each other is others' business
- * @param people groups whose access a machine with its own identity may have as well
+ * Lists the connections to attempt from one machine, limited to those that the platform's policy decides. A machine
+ * that keeps its user identity is also subject to the operator's rules, so no port on it counts as denied.
+ * @param machines the environment's machines; traffic between two that the platform does not tag is not tested
+ * @param people groups whose access a machine with a user identity may also have
  */
 export function attemptsOf(
   policy: Pick<TailnetPolicy, "grants" | "ownedTags" | "sharedTags">,
@@ -48,7 +48,10 @@ export function attemptsOf(
     .filter((attempt) => !isUndecided(attempt));
 }
 
-/** A probe host without an address is this machine, which may be one of the environment's, such as the legacy host. */
+/**
+ * Fills in the address and identity of the local probe host (the one without an address) if it is one of the
+ * environment's machines, such as the legacy host.
+ */
 export function identified<T extends Party>(host: T, machines: readonly Party[], ownAddresses: readonly string[]): T {
   const same = host.address === "" ? machines.find(({ address }) => ownAddresses.includes(address)) : undefined;
   if (!same) return host;

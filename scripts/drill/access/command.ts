@@ -1,4 +1,4 @@
-/** `gvfx drill access`: who reaches what on the tailnet, by real connections, beside what the policy says. */
+/** `gvfx drill access`: opens real connections across the tailnet, and compares the results with the policy. */
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
@@ -19,7 +19,10 @@ interface Seen {
   readonly reached: boolean;
 }
 
-/** @param listProbeHosts where to look from. @default what the environment's connection has */
+/**
+ * Registers `gvfx drill access`.
+ * @param listProbeHosts returns the machines to connect from; by default, the connection's probe hosts
+ */
 export function registerAccess(
   drill: Command,
   run: ActionFactory,
@@ -48,7 +51,8 @@ Exit status: 0 access matches the policy, 1 it does not.`,
         const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines, people) }));
         const first = await reachedBy(looks, signal);
         for (const { from, attempts } of looks) say(`${from.name}: ${attempts.length} connections tried`);
-        // Hundreds at once make a small machine late; those that should have been open are asked again by themselves.
+        // Hundreds of parallel connections can time out on a small machine, so granted ones that failed are retried
+        // separately.
         const late = looks.map(({ from, attempts }) => ({
           from,
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
@@ -75,14 +79,14 @@ interface Look {
 
 const formatConnection = (from: ProbeHost, { to, port }: Attempt): string => `${from.name} ${to.address}:${port}`;
 
-/** @returns each connection that came about, see `formatConnection` */
+/** Attempts the connections, and returns those that reached their target, formatted by `formatConnection`. */
 async function reachedBy(looks: readonly Look[], signal: AbortSignal): Promise<ReadonlySet<string>> {
   const reached = await Promise.all(
     looks
       .filter(({ attempts }) => attempts.length > 0)
       .map(async ({ from, attempts }) => {
         const targets = attempts.map(({ to, port }) => `${to.address}:${port}`);
-        // A signal for each: a dozen programs listen.
+        // One derived signal per host, because a dozen child processes would otherwise listen on the same signal.
         const answered = await reachedFrom(from, targets, AbortSignal.any([signal]));
         return [...answered].map((target) => `${from.name} ${target}`);
       }),

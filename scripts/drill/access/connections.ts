@@ -1,14 +1,13 @@
-/** Opens connections from a machine, by what every machine has: bash, xargs and sleep. macOS has no `timeout`. */
+/** Opens TCP connections from a machine using only bash, xargs and sleep, because macOS has no `timeout`. */
 import type { ProbeHost } from "../../systems/connection";
 
-/** A tailnet drops what it denies, and says nothing; a relayed connection takes up to a second. */
+/** Connection timeout. A tailnet silently drops denied packets, and a relayed connection takes up to a second. */
 const SILENT_AFTER_S = 3;
 const AT_ONCE = 64;
 
 /**
- * A machine that refuses a connection was reached: only its port is not open.
- * @param targets `address:port`
- * @returns those that were reached
+ * Returns the targets that a host can reach. A refused connection counts as reached: only the port is closed.
+ * @param targets each as `address:port`
  */
 export async function reachedFrom(
   { run, name }: ProbeHost,

@@ -1,34 +1,37 @@
-/** One cell of the recovery drill: a part is taken away and comes back, and all must run again without an operator. */
+/**
+ * Runs one cell of the recovery drill's matrix: a component fails and returns, and the platform must recover without an
+ * operator.
+ */
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../../lab/load/tally";
 import { measurePaging, type Paging, type Received } from "./paging";
 import type { RecoveryCell } from "./table";
 
 export interface RecoveryLook {
-  /** What is not well, for people. */
+  /** Human-readable descriptions of what is unhealthy. */
   readonly problems: readonly string[];
-  /** Jobs that have fewer healthy copies than they should. */
+  /** Jobs with fewer healthy allocations than desired. */
   readonly away: readonly string[];
 }
 
-/** What the drill needs of a lab. */
+/** The lab operations that the recovery drill uses. */
 export interface RecoveryScene {
   readonly look: () => Promise<RecoveryLook>;
-  /** Begins the operation that the fault interrupts. @returns the function that ends it */
+  /** Starts the operation that the fault interrupts. @returns a function that ends the operation */
   readonly begin: (moment: RecoveryCell["moment"]) => Promise<() => Promise<void>>;
   readonly takeAway: (fault: RecoveryCell["fault"]) => Promise<void>;
   readonly bringBack: (fault: RecoveryCell["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
-  /** Milliseconds for which two workers with the lease ran since then, and for which none did. */
+  /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
-  /** The longest time, in milliseconds, for which no gateway served the API until `signal` aborted. */
+  /** Probes until `signal` aborts, and returns the longest time in which no gateway served the API, in milliseconds. */
   readonly notServing: (signal: AbortSignal) => Promise<number>;
-  /** What the alert receiver has on record. */
+  /** Returns the alerts and heartbeats that the alert receiver has recorded. */
   readonly received: () => Promise<Received>;
   readonly deadManInterval: Duration;
-  /** Of the receiver's clock: milliseconds since 1970. */
+  /** Returns epoch milliseconds, the alert receiver's time base. */
   readonly wallNow: () => number;
-  /** Of the workers' clock. */
+  /** Returns milliseconds on the workers' monotonic clock. */
   readonly now: () => number;
   readonly wait: (time: Duration) => Promise<void>;
   readonly say: (line: string) => void;
@@ -38,31 +41,37 @@ export interface RecoveryResult extends Paging {
   readonly fault: string;
   readonly moment: string;
   readonly lastsSeconds: number;
-  /** From the fault's end until all was well; null when it was not within `NEEDS_A_HAND`. */
+  /** Time from the fault's end until the lab was healthy; null if that took longer than `RECOVERY_TIMEOUT`. */
   readonly wellAfterSeconds: number | null;
-  /** Jobs that were not whole after the fault's end, and for how long. */
+  /** Seconds for which each job lacked healthy allocations after the fault's end, by job id. */
   readonly away: Readonly<Record<string, number>>;
   readonly twoWorkersMs: number;
   readonly noWorkerMs: number;
   readonly notServingMs: number;
   readonly requests: { readonly sent: number; readonly failed: number };
-  /** What was not well when the time was up. */
+  /** Problems that remained when the recovery timed out. */
   readonly problems: readonly string[];
 }
 
-/** What the platform promises. */
+/** The recovery time that the platform guarantees. */
 export const WELL_WITHIN = Duration.minutes(2);
-/** Whatever stops trading or serving for this long must have paged by then. */
+/** An outage of trading or serving that lasts this long must have triggered a page. */
 export const PAGE_WITHIN = Duration.seconds(60);
-/** The guardian resolves after a few healthy rounds. One that was restarted since it paged may never do so. */
+/**
+ * Time to wait for an alert to resolve. The guardian resolves it after a few healthy rounds, but may never do so if it
+ * restarted after paging.
+ */
 const RESOLVES_WITHIN = Duration.seconds(40);
-/** A job that is not back by then needs an operator. */
+/** A job that has not recovered within this time needs an operator. */
 export const NEEDS_A_HAND = Duration.minutes(5);
-/** A job that is about to fail does so within the interval of its check. */
+/** How long the lab must stay healthy. A job that is about to fail does so within its health check interval. */
 const STAYS_WELL = Duration.seconds(6);
 const LOOK_EVERY = Duration.seconds(1);
 
-/** @throws Error when the lab is not well before the fault: the result would prove nothing */
+/**
+ * Injects one fault during one operation, and measures paging and recovery.
+ * @throws Error if the lab is unhealthy before the fault, because the result would prove nothing
+ */
 export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
   const before = await untilWell(scene, scene.now());
@@ -70,7 +79,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
     throw new Error(
       `the lab is unhealthy, so a fault would show nothing: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
-  // Without a heartbeat to count from, a withheld one could not be seen.
+  // Wait for a baseline heartbeat, without which a withheld one cannot be detected.
   await waitUntil(
     scene,
     scene.deadManInterval.milliseconds,
@@ -108,7 +117,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
   } finally {
     stop.abort();
   }
-  // An outage that is still open would swallow the next cell's page.
+  // An unresolved outage would suppress the next cell's page.
   await waitUntil(scene, RESOLVES_WITHIN.milliseconds, async () => !(await readPaging(scene, faultAt)).unresolved);
   const { unresolved: _unresolved, ...paging } = await readPaging(scene, faultAt);
   const loads = await traffic;
@@ -133,7 +142,7 @@ async function readPaging(scene: RecoveryScene, from: number): Promise<ReturnTyp
   return measurePaging(await scene.received(), from, scene.wallNow(), scene.deadManInterval);
 }
 
-/** @returns the milliseconds waited */
+/** Polls until `done` returns true or `atMostMs` elapses. Returns the milliseconds waited. */
 async function waitUntil(
   { now, wait }: RecoveryScene,
   atMostMs: number,
@@ -144,7 +153,7 @@ async function waitUntil(
   return now() - from;
 }
 
-/** Waits until all has stayed well. @returns since when it is */
+/** Waits until the lab stays healthy. `wellAt` is when it became healthy, or undefined after a timeout. */
 async function untilWell(
   { look, now, wait }: RecoveryScene,
   from: number,
@@ -168,7 +177,7 @@ async function untilWell(
   return { wellAt: undefined, away, problems };
 }
 
-/** Trading or serving was stopped for a minute, with neither a page in that time nor a withheld heartbeat. */
+/** Returns whether trading or serving stopped for a minute with neither a timely page nor a withheld heartbeat. */
 export function wasSilent({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
   const paged = page !== null && page.afterSeconds <= PAGE_WITHIN.seconds;
   return Math.max(noWorkerMs, notServingMs) >= PAGE_WITHIN.milliseconds && !paged && !heartbeatWithheld;

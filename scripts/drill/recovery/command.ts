@@ -1,4 +1,7 @@
-/** `gvfx drill recovery`: takes each part away at each moment, and checks that all runs again without an operator. */
+/**
+ * `gvfx drill recovery`: fails each component during each kind of operation, and checks that the platform recovers
+ * without an operator.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Option, type Command } from "commander";
@@ -33,7 +36,10 @@ const LASTS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)]
 const DEFAULT_SEED = 1;
 const FOLDER = ".gvfx/lab/recovery";
 
-/** @param open the lab that is drilled. @default the lab of this machine */
+/**
+ * Registers `gvfx drill recovery`.
+ * @param open opens the lab to drill; by default, the local lab
+ */
 export function registerRecovery(drill: Command, run: ActionFactory, open: typeof openRecovery = openRecovery): void {
   drill
     .command("recovery")
@@ -99,7 +105,7 @@ Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers ne
             results.push(await runCell(cell, scene));
             keep(results, seed, startedAt);
             say(outcome(results.at(-1)!));
-            // The next run would be judged by what this one left broken.
+            // Stop here: what this run left broken would distort the next run's result.
             if (results.at(-1)!.wellAfterSeconds === null) break;
           }
         } catch (error) {
@@ -123,7 +129,9 @@ function cellsOf({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[
   );
 }
 
-/** A sample also gets a file of its own, which a rerun of some of its cells does not overwrite. */
+/**
+ * Writes the results to newest.json. A seeded sample also gets its own file, which a partial rerun does not overwrite.
+ */
 function keep(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
   mkdirSync(FOLDER, { recursive: true });
   const text = `${JSON.stringify({ version: 1, seed, results }, null, 2)}\n`;
@@ -150,7 +158,7 @@ function formatPage(result: RecoveryResult): string {
   return result.heartbeatWithheld ? `${page}, heartbeat withheld` : page;
 }
 
-/** Markdown, for docs and for people. */
+/** Formats the results as a Markdown table, for the terminal and the docs. */
 export function recoveryTable(results: readonly RecoveryResult[]): string {
   return [
     "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",

@@ -1,4 +1,4 @@
-/** The lab of this machine, as the recovery drill needs it. */
+/** Implements the recovery drill's lab operations on the local lab. */
 import { nodeWithoutData, type Environment, type Lab } from "../../../environments/schema";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
@@ -19,11 +19,13 @@ import { receivedSchema } from "./paging";
 import { measureNotServing } from "./serving";
 import type { RecoveryFault } from "./table";
 
-/** Of each node's gateway: enough to see a gap of a second. */
+/** Request rate per gateway: enough to detect a one-second gap. */
 const REQUESTS_PER_SECOND = 5;
-/** Some machines take longer to start than others. */
+/** Delay between restoring two groups of machines, to simulate some starting more slowly than others. */
 const BETWEEN = Duration.seconds(30);
-/** What this machine comes in by, and what stands for the world outside. */
+/**
+ * Machines that a power failure spares: those that provide access to the lab, and those that simulate external systems.
+ */
 const STAYS = ["operator", "control", "registry", "exchange", "device", "guest", "exit", "legacy"];
 
 export async function openRecovery(
@@ -58,7 +60,7 @@ export async function openRecovery(
         .map(({ name }) => name);
     });
   const other = nodeWithoutData(env).name;
-  /** For requests to machines that may still be starting after a fault. */
+  /** Retries a request to machines that may still be starting after a fault. */
   const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
     const deadline = scene.now() + WELL_WITHIN.milliseconds;
     for (;;) {
@@ -145,7 +147,7 @@ export async function openRecovery(
   };
 }
 
-/** Jobs whose newest deployment is not over. */
+/** Returns the jobs whose latest deployment has not finished. */
 async function deploying(operator: NomadOperator, jobs: readonly { readonly id: string }[]): Promise<string[]> {
   const states = await Promise.all(
     jobs.map(async ({ id }) => ({ id, state: await operator.deployment(id).catch(() => undefined) })),

@@ -1,4 +1,6 @@
-/** What the lab's alert receiver got during a cell: the page, its resolution and the heartbeat. */
+/**
+ * Measures paging during a recovery cell from the lab's alert receiver: the page, its resolution, and heartbeat gaps.
+ */
 import { z } from "zod";
 import type { Duration } from "../../../contracts/units";
 
@@ -10,7 +12,7 @@ const alertSchema = z
 /** The response to GET /lab/alerts, with times in milliseconds since 1970. */
 export const receivedSchema = z.object({
   alerts: z.array(z.object({ at: time, body: alertSchema.catch({}) })),
-  // The backup's heartbeats name their sender, and would hide the guardian's silence.
+  // Drop the backup's heartbeats, which name their sender. They would mask missing heartbeats from the guardian.
   heartbeats: z
     .array(z.object({ at: time, of: z.string().optional() }))
     .transform((beats) => beats.filter(({ of }) => of === undefined)),
@@ -18,24 +20,28 @@ export const receivedSchema = z.object({
 export type Received = z.output<typeof receivedSchema>;
 
 export interface Paging {
-  /** The first critical alert, in seconds from the start of the fault; null when none came. */
+  /** The first critical alert, with its delay from the start of the fault; null if none arrived. */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
   /** Ids of the causes that critical alerts named, in order. */
   readonly causes: readonly string[];
   readonly resolutions: number;
-  /** Null when no heartbeat from before the fault is on record: silence then proves nothing. */
+  /** Null if no heartbeat was recorded before the fault, because a gap then proves nothing. */
   readonly longestHeartbeatGapSeconds: number | null;
-  /** The gap was long enough for a dead man's switch to page. */
+  /** Whether the heartbeat gap was long enough for a dead man's switch to page. */
   readonly heartbeatWithheld: boolean;
 }
 
 /** Kinds of alert that the guardian resolves when the platform has recovered. */
 const OUTAGE_KINDS = ["outage", "one-worker"];
 
-/** Rounded up, so that a late page is never reported as on time. */
+/** Converts to seconds, rounding up so that a late page is never reported as on time. */
 const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
 
-/** @param from start of the fault, and `to` the end of the observation, in milliseconds since 1970 */
+/**
+ * Evaluates the alerts and heartbeats that were received during a fault.
+ * @param from start of the fault, in epoch milliseconds
+ * @param to end of the observation, in epoch milliseconds
+ */
 export function measurePaging(
   { alerts, heartbeats }: Received,
   from: number,

@@ -3,11 +3,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 
-/** Unlike most of the app's routes, it fails when its store does. */
+/** The route to probe. Unlike most of the app's routes, it fails when the data store does. */
 const PATH = "/data-sources/status";
-/** Fine enough for a limit of a minute. */
+/** Probe interval: precise enough for a one-minute limit. */
 const PROBE_EVERY = Duration.seconds(2);
-/** A gateway tries another replica after two seconds. */
+/** Probe timeout. It allows for a gateway's retry on another replica after two seconds. */
 const ANSWER_TIMEOUT = Duration.seconds(5);
 
 /** Probes until `signal` aborts. @returns the longest time in which every probe failed, in milliseconds */

@@ -1,4 +1,4 @@
-/** What is taken away, and at which moment: the rows and columns of the recovery drill. */
+/** The recovery drill's matrix: the faults, and the operations during which they are injected. */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { type Environment, type Lab } from "../../../environments/schema";
@@ -10,11 +10,14 @@ export interface RecoveryFault {
   readonly id: string;
   readonly title: string;
   readonly action: Action;
-  /** Machines, groups or jobs, as `gvfx lab break` takes them; by role where the environment has their names. */
+  /**
+   * Targets of the fault: machines, groups or jobs as `gvfx lab break` takes them, or a role if the name depends on the
+   * environment.
+   */
   readonly at: readonly (string | { readonly role: "data-node" | "other-node" | "nodes" | "everything" })[];
-  /** App nodes come back half a minute before what they need, or after it. @default all at once */
+  /** Restores the app nodes 30 s before or after the machines that they depend on. @default all at once */
   readonly nodesComeBack?: "first" | "last";
-  /** Only for a lab on a tailnet. @default false */
+  /** Restricts the fault to a lab on a tailnet. @default false */
   readonly tailnet?: true;
   /** Nomad accepts no job during the fault, so the moment's operation begins just before it. @default false */
   readonly stopsNomad?: true;
@@ -84,7 +87,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
   { id: "tags", title: "the other app node's tags", action: "untag", at: [{ role: "other-node" }], tailnet: true },
 ];
 
-/** Why this lab cannot have the fault, or undefined when it can. */
+/** Returns why a fault does not apply to this lab, or undefined if it applies. */
 export function whyNotApplicable(
   fault: RecoveryFault,
   env: Environment,
@@ -100,7 +103,7 @@ export function whyNotApplicable(
   return undefined;
 }
 
-/** What goes on when the fault comes. */
+/** The operations that can be in progress when a fault begins. */
 export const RECOVERY_MOMENTS = [
   { id: "steady", title: "nothing" },
   { id: "deploy-worker", title: "a deploy of the worker", deploys: JOBS.worker },
@@ -116,15 +119,15 @@ export interface RecoveryCell {
   readonly fault: RecoveryFault;
   readonly moment: RecoveryMoment;
   readonly lasts: Duration;
-  /** Without a page after `lasts`, the fault is held until one comes, up to this long in all. @default lasts */
+  /** Maximum total duration. If no page has arrived after `lasts`, the fault is held until one does. @default lasts */
   readonly atMost?: Duration;
 }
 
 const SHORT = Duration.seconds(20);
-/** Long enough for a deployment to fail, and for its revert to fail, too. */
+/** Fault duration long enough for both a deployment and its revert to fail. */
 const PAST_A_DEPLOYMENT = Duration.seconds(90);
 
-/** Faults at the worst moment that is known for each. */
+/** The cells of `--quick`: each fault at its worst known moment. */
 const QUICK: readonly (readonly [fault: string, moment: RecoveryMoment["id"], lasts: Duration])[] = [
   ["vault", "deploy-worker", PAST_A_DEPLOYMENT],
   ["vault", "deploy-api", SHORT],
@@ -140,10 +143,13 @@ const QUICK: readonly (readonly [fault: string, moment: RecoveryMoment["id"], la
   ["power", "steady", SHORT],
 ];
 
-/** Just past the minute within which an outage must page. */
+/** Fault duration just over the minute within which an outage must page. */
 const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
 
-/** Every fault once. Moments are drawn without replacement, so a lab without the tailnet's faults also gets each of them. */
+/**
+ * Returns a seeded sample with every fault once. Moments are drawn without replacement, so that each occurs even in a
+ * lab that skips the tailnet faults.
+ */
 export function sampleCells(seed: number): RecoveryCell[] {
   const random = new Random(seed);
   const undrawn: RecoveryMoment[] = [];

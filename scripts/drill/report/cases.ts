@@ -1,4 +1,4 @@
-/** Each case: what was expected and found, and one timeline a repetition. */
+/** Renders the report's section for each case: expected and actual results, and one timeline per repetition. */
 import { html, raw, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
 import { passed, type CaseRun } from "../result";

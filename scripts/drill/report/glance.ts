@@ -1,4 +1,4 @@
-/** The top of the report: the verdict, both policies in figures, and the table of all cases. */
+/** Renders the top of the report: the verdict, key figures for both policies, and the table of all cases. */
 import { html, raw, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
 import { runsMissing, verdictOf, type CaseSummary, type Spread } from "../analysis-summary";
@@ -23,12 +23,12 @@ export function verdictTitle(report: DrillReport): string {
   return `Held in what was run; ${missing.join(", ")}`;
 }
 
-/** The two policies beside each other. */
+/** Renders summary cards for the two policies side by side. */
 export function comparison(report: DrillReport): Html {
   return html`<div class="policies">${POLICIES.map((policy) => policyCard(policy, report))}</div>`;
 }
 
-/** More cases than that are counted, not named. */
+/** Maximum number of cases to name on a card. More are shown as a count. */
 const SHOWN = 2;
 
 function policyCard(policy: Policy, { runs }: DrillReport): Html {
@@ -37,7 +37,7 @@ function policyCard(policy: Policy, { runs }: DrillReport): Html {
     return html`<div class="card ${policy}"><h2>${policy}</h2><p>${POLICY_WORDS[policy]}</p><p>Nothing was measured.</p></div>`;
   const measures = measured.map((run) => run.measures[policy]);
   const twice = measured.filter((run) => run.measures[policy].overlapMs > 0);
-  // Some cases expect a short one of the lease; nothing is expected of the plain policy.
+  // Some cases allow the leased worker a short overlap. The plain policy has no expectations.
   const allowed = policy === "lease" && twice.every(passed);
   const where = [...new Set(twice.map(({ title }) => title))];
   const down = measures.filter(({ downForMs }) => downForMs === null).length;
@@ -101,7 +101,7 @@ function measureHtml(
   return html`<span class="time${kind === "twice" && worst > 0 ? " bad" : ""}">${timeText(worst)}</span>${worst > 0 ? html`<svg class="bar" width="100%" height="6" aria-hidden="true"><rect class="${kind === "gap" ? "gap" : "twice"}" width="${Math.max(0.5, Math.round((worst / scale) * 1_000) / 10)}%" height="6"/></svg>` : raw("")}${more.length > 0 ? html`<small>${more.join(", ")}</small>` : ""}`;
 }
 
-/** A word for who sees no colour. */
+/** Renders a pass or fail symbol with a text label, so that the result does not depend on colour. */
 export function mark(held: boolean): Html {
   return held
     ? html`<span class="good" aria-label="held">✓</span>`

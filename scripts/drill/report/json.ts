@@ -1,15 +1,15 @@
-/** The report as data: docs/reference/drill.md says what each field is. */
+/** Serializes the drill report as JSON. docs/reference/drill.md describes the fields. */
 import { marginsOf, type Margin, type MarginId } from "../analysis-margins";
 import { summariesOf, verdictOf, type CaseSummary, type Verdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 
-/** Carries a drill from `drill report --record` to `npm run docs`. Not committed. */
+/** File that `drill report --record` writes and `npm run docs` reads. Not committed. */
 export const DRILL_RECORD = "docs/drill.json";
 
-/** Raised when a field changes its meaning or goes away; new ones may come without. */
+/** Version of the JSON format. Increment it when a field is removed or changes meaning, but not for a new field. */
 export const FORMAT = 1;
 
-/** What a drill came to, without who ran when. */
+/** A drill's summarized results, without the individual runs. */
 export interface DrillRecord extends Omit<DrillReport, "runs"> {
   readonly format: typeof FORMAT;
   readonly verdict: Verdict;
@@ -17,7 +17,7 @@ export interface DrillRecord extends Omit<DrillReport, "runs"> {
   readonly margins: Partial<Record<MarginId, Margin>>;
 }
 
-/** For docs/drill.json. */
+/** Summarizes a report for docs/drill.json. */
 export function drillRecord({ runs, ...known }: DrillReport): DrillRecord {
   const report = { ...known, runs };
   return {
@@ -29,12 +29,12 @@ export function drillRecord({ runs, ...known }: DrillReport): DrillRecord {
   };
 }
 
-/** report.json: the record, and every run of every case as it was measured. */
+/** Returns the content of report.json: the summary, plus every run's measurements. */
 export function reportJson(report: DrillReport): string {
   return `${JSON.stringify({ ...drillRecord(report), runs: report.runs }, undefined, 2)}\n`;
 }
 
-/** docs/drill.json. */
+/** Returns the content of docs/drill.json. */
 export function recordJson(report: DrillReport): string {
   return `${JSON.stringify(drillRecord(report), undefined, 2)}\n`;
 }

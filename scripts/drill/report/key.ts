@@ -1,4 +1,4 @@
-/** What the marks of the timelines mean. */
+/** Renders the legend of the report's timelines. */
 import { html, raw, type Html } from "../../deploy/preview/page/html";
 
 const sample = (body: string): Html => raw(`<svg width="34" height="18" aria-hidden="true">${body}</svg>`);

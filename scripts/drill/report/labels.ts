@@ -1,19 +1,20 @@
-/** Places texts without overlaps at the narrowest width of the drawing, and thereby at every width. */
+/** Lays out timeline labels so that they do not overlap at the drawing's minimum width, and therefore at any width. */
 import { fitted, textWidth } from "../../deploy/preview/topology/drawing";
 import { LEAST_WIDTH } from "./scale";
 
-/** Between a line and its text, and between two texts, in pixels. */
+/** Distance between a line and its label, in pixels. */
 export const BESIDE = 7;
+/** Minimum distance between two labels, in pixels. */
 const AIR = 6;
 
 export type Anchor = "start" | "middle" | "end";
 
 export interface Placed {
   readonly text: string;
-  /** The whole, where it had to be cut. */
+  /** The full text, if `text` was truncated. */
   readonly whole?: string;
   readonly anchor: Anchor;
-  /** 0 is nearest to the lanes. */
+  /** Label row, where 0 is nearest to the lanes. */
   readonly row: number;
 }
 
@@ -24,8 +25,8 @@ interface Taken extends Placed {
 }
 
 /**
- * Places the texts of lines, which stand at these shares of the width, in rows above the lanes.
- * Each text is beside the top of its own line, so high that no line runs through it.
+ * Assigns each event's label to a row above the lanes: beside the top of the event's line, and high enough that no
+ * other line crosses it. `share` is the line's position as a fraction of the width.
  */
 export function labelRows(events: readonly { readonly share: number; readonly text: string }[]): Placed[] {
   const taken: Taken[] = [];
@@ -36,7 +37,7 @@ export function labelRows(events: readonly { readonly share: number; readonly te
   for (const { share, text, index } of fromRight) {
     const candidates = sides(share * LEAST_WIDTH, text);
     const clear = candidates.flatMap((label) => lowestRow(label, taken, crosses)).sort((a, b) => a.row - b.row)[0];
-    // Two texts at the edges can collide. Then a line runs behind one of them, which has a halo.
+    // Labels near the edges may have no clear row. A line then passes behind one of them, whose halo keeps it readable.
     const chosen = clear ?? lowestRow(candidates[0], taken, () => false)[0];
     taken.push(chosen);
     placed.set(index, chosen);
@@ -44,7 +45,9 @@ export function labelRows(events: readonly { readonly share: number; readonly te
   return events.map((_event, index) => placed.get(index)!);
 }
 
-/** Beside its line, on the side with room: the right one where both have it. */
+/**
+ * Positions a label to the right of its line if it fits, otherwise to the left. Truncates it if neither side has room.
+ */
 function sides(x: number, text: string): Omit<Taken, "row">[] {
   const width = textWidth(text, "detail");
   const right = { text, anchor: "start", x, left: x, right: x + BESIDE + width } as const;
@@ -77,27 +80,29 @@ function covers(one: Pick<Taken, "left" | "right">, other: Pick<Taken, "left" | 
   return one.left < other.right + AIR && other.left < one.right + AIR;
 }
 
-/** Whether the line of the one, which comes down from its row, runs through the text of the other. */
+/** Returns whether the vertical line below label `one` passes through label `other`. */
 function crosses(one: Taken, other: Taken): boolean {
   return one.row > other.row && one.x > other.left - 2 && one.x < other.right + 2;
 }
 
 export interface Dimension {
-  /** Shares of the width. */
+  /** Start of the dimension line, as a fraction of the width like `to`. */
   readonly from: number;
   readonly to: number;
   readonly text: string;
 }
 
 export interface PlacedDimension {
-  /** Share of the width. */
+  /** Position as a fraction of the width. */
   readonly at: number;
-  /** Pixels from there. */
+  /** Horizontal offset from `at`, in pixels. */
   readonly shift: number;
   readonly anchor: Anchor;
 }
 
-/** Places the texts of dimension lines in one row, the first ones first; undefined for a text without room. */
+/**
+ * Places the labels of dimension lines in one row, giving earlier ones priority. A label without room yields undefined.
+ */
 export function dimensionTexts(dimensions: readonly Dimension[]): (PlacedDimension | undefined)[] {
   const taken: { left: number; right: number }[] = [];
   return dimensions.map(({ from, to, text }) => {

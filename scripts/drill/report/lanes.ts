@@ -1,16 +1,19 @@
-/** Which lane each worker is drawn in: one a node, and another beneath it for one that ran on the same node at the same time. */
+/** Assigns workers to timeline lanes: one lane per node, plus another for each worker that ran there concurrently. */
 import type { Interval } from "../analysis-intervals";
 import { FROZEN_AFTER_MS, TICK_MS, type CaseRun, type LeasePhase, type Policy, type Stretch } from "../result";
 
 export interface Lane {
   readonly node: string;
   readonly stretches: readonly (Stretch & {
-    /** Of the policy's workers, counted from 1 in the order in which they began. */ readonly ordinal: number;
+    /** The worker's number within its policy, from 1 in start order. */ readonly ordinal: number;
   })[];
   readonly phases: readonly (Interval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
 }
 
-/** @param nodes in this order, those without a worker too, so the lanes of both policies are alike */
+/**
+ * Returns one policy's lanes for a run.
+ * @param nodes in display order, including nodes without a worker, so that both policies' lanes match
+ */
 export function lanesOf(policy: Policy, run: CaseRun, nodes: readonly string[]): Lane[] {
   const own = run.stretches
     .filter((stretch) => stretch.policy === policy && stretch.to > run.from && stretch.from < run.to)
@@ -37,19 +40,19 @@ export function lanesOf(policy: Policy, run: CaseRun, nodes: readonly string[]):
   });
 }
 
-/** Nodes on which a worker of either policy ran or stood by. */
+/** Returns the nodes on which a worker of either policy ran or was in standby. */
 export function nodesOf({ stretches, phases }: CaseRun): string[] {
   return [...new Set([...stretches, ...phases].map(({ node }) => node))].sort();
 }
 
 /**
- * A phase lasts until the next one of its allocation. An active one lasts no longer
- * than its worker ran: the log of one that was killed or frozen has no word about
- * that. Of the last word of a log only standing by is taken to go on.
+ * Returns the lease phases on a node as intervals. A phase lasts until its allocation's next phase. An active phase
+ * also ends when its worker stopped, which a killed or frozen wrapper does not log. A final standby phase lasts until
+ * the run ends.
  */
 function phasesOn(node: string, { phases, stretches, from, to }: CaseRun): Lane["phases"] {
   const own = phases.filter((phase) => phase.node === node).sort((a, b) => a.at - b.at);
-  // What a log said before the run is not in it; a worker that runs from the beginning holds the lease.
+  // Phases logged before the run are not recorded, so assume that a worker running at the start holds the lease.
   const held = stretches.find(
     (stretch) =>
       stretch.policy === "lease" &&

@@ -1,4 +1,4 @@
-/** The result of a drill, for docs/. */
+/** Renders a drill's results as Markdown for the docs. */
 import { pluralize } from "../../command/format";
 import { POLICIES, TICK_MS, type Policy } from "../result";
 import type { DrillRecord } from "./json";
@@ -10,7 +10,7 @@ const VERDICTS: Readonly<Record<DrillRecord["verdict"], string>> = {
   incomplete: "every completed run passed, but some runs are missing",
 };
 
-/** A paragraph, and a table with one row for each case: the worst of its repetitions. */
+/** Returns a summary paragraph, and a table with the worst figures of each case's repetitions. */
 export function drillSummary(record: DrillRecord): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);

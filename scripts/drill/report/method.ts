@@ -1,4 +1,4 @@
-/** What stands behind the figures: how they were measured, on what, with which settings, and what was left out. */
+/** Renders the report's sections on method, test doubles, settings, and cases that were not run. */
 import { dataTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { Size } from "../../../contracts/units";
@@ -7,7 +7,7 @@ import { runsMissing } from "../analysis-summary";
 import { FROZEN_AFTER_MS, TICK_MS, type DrillReport } from "../result";
 import { earlierText, instantText, POLICY_WORDS } from "./words";
 
-/** Parts of the lab that only stand for the real ones, as far as the drill leans on them. */
+/** The simulated parts of the lab that the drill depends on, each with a description. */
 const DOUBLES: readonly (readonly [string, string])[] = [
   [
     "the worker",

@@ -1,30 +1,32 @@
-/** The time axis. Places are shares of the drawing's width, so it fits any window. */
+/** The timeline's time axis. Positions are fractions of the drawing's width, so that it fits any window. */
 import type { Interval } from "../analysis-intervals";
 
-/** The narrowest that the drawing gets, in pixels: what does not overlap at this width does not at any greater one, since texts keep their size. */
+/**
+ * Minimum width of the drawing, in pixels. Labels keep their size, so those that do not overlap at this width never do.
+ */
 export const LEAST_WIDTH = 500;
 
-/** Milliseconds between two marks. */
+/** Candidate intervals between axis marks, in milliseconds. */
 const STEPS = [
   100, 200, 500, 1_000, 2_000, 5_000, 10_000, 15_000, 30_000, 60_000, 120_000, 300_000, 600_000, 1_800_000, 3_600_000,
 ];
-/** Room for "−120" and some air, in pixels of the narrowest drawing. */
+/** Pixels reserved per axis label at the minimum width: enough for "−120" plus padding. */
 const MARK_ROOM = 46;
 
 export class Scale {
-  /** @param zero stands at 0 s: the first fault or action */
+  /** @param zero the time that the axis labels as 0 s: the first fault or action */
   constructor(
     private readonly window: Interval,
     readonly zero: number,
   ) {}
 
-  /** Share of the width, 0 to 1; what lies outside is at the edge. */
+  /** Converts a time to a fraction of the width, clamped to the range 0 to 1. */
   share(at: number): number {
     const length = this.window.to - this.window.from;
     return length <= 0 ? 0 : Math.min(1, Math.max(0, (at - this.window.from) / length));
   }
 
-  /** For an attribute: "12.345%". */
+  /** Converts a time to an SVG x attribute, such as "12.345%". */
   x(at: number): string {
     return percent(this.share(at));
   }
@@ -33,7 +35,7 @@ export class Scale {
     return percent(this.share(to) - this.share(from));
   }
 
-  /** Marks at whole steps before and after zero, with their text in seconds. */
+  /** Returns the axis marks at whole steps before and after zero, labelled in seconds. */
   marks(): { readonly at: number; readonly text: string }[] {
     const { from, to } = this.window;
     const step = STEPS.find((ms) => (to - from) / ms <= LEAST_WIDTH / MARK_ROOM) ?? to - from;

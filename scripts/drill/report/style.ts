@@ -1,15 +1,17 @@
-/** What the report adds to the preview's style sheet. */
+/** The drill report's additions to the preview page's style sheet. */
 import { raw } from "../../deploy/preview/page/html";
 
 const LIGHT =
   "--lease:#2460b0;--lease-pale:#6f9cd8;--plain:#7a5c00;--plain-pale:#b39644;--on-bar:#fff;--bad:#b3122b;--good:#1d6b3a;--stripe:#b3122b;--fault-tint:#f3e3cf;--fault-line:#9a3c00";
 const DARK =
   "--lease:#74a9f0;--lease-pale:#4677b8;--plain:#d9b756;--plain-pale:#967a2b;--on-bar:#101216;--bad:#ff8791;--good:#7fd39a;--stripe:#ff6b78;--fault-tint:#3a2a1a;--fault-line:#f5a765";
-/** Of the preview's, for paper. */
+/** The preview page's light colours, used for printing. */
 const LIGHT_BASE =
   "--paper:#fff;--card:#fff;--ink:#1c1e22;--quiet:#4d535c;--line:#d5d0c4;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2";
 
-/** Stripes for times with two at once, so they are not told by colour alone. Drawn once; a reference stays inside the page. */
+/**
+ * SVG stripe pattern that marks overlaps without relying on colour. It is defined once and referenced within the page.
+ */
 export const PATTERNS = raw(
   `<svg width="0" height="0" aria-hidden="true" class="patterns"><defs><pattern id="stripes" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="3" height="6" class="stripe"/></pattern></defs></svg>`,
 );

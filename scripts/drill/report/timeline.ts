@@ -1,4 +1,4 @@
-/** The timeline of one repetition: who ran when, under both policies, as inline SVG that fits any width. */
+/** Renders one repetition's timeline as responsive inline SVG, showing when each worker of both policies ran. */
 import { fitted } from "../../deploy/preview/topology/drawing";
 import { html, raw, type Html } from "../../deploy/preview/page/html";
 import { disturbedAt, overlapsIn, pausesOf } from "../analysis";
@@ -9,7 +9,7 @@ import { lanesOf, nodesOf, type Lane } from "./lanes";
 import { percent, Scale } from "./scale";
 import { timeText } from "./words";
 
-/** Pixels. */
+/** Height of a label row. This and the following sizes are in pixels. */
 const ROW = 16;
 const LANE = 24;
 const BAR = 13;
@@ -19,18 +19,21 @@ const BETWEEN = 12;
 const AXIS = 24;
 const NAMES_WIDTH = 132;
 const POLICY_WIDTH = 46;
-/** Share of the width below which a bar has no room for its number. */
+/** Minimum width of a bar that shows its number, as a fraction of the drawing's width. */
 const NUMBERED_FROM = 0.035;
 
 interface Block {
   readonly policy: Policy;
   readonly top: number;
   readonly lanes: readonly Lane[];
-  /** Where the lanes end and the measures begin. */
+  /** The y coordinate at which the lanes end and the dimension lines begin. */
   readonly bottom: number;
 }
 
-/** @param id unique on the page */
+/**
+ * Renders the timeline of one run.
+ * @param id element id prefix, unique on the page
+ */
 export function timelineHtml(run: CaseRun, id: string): Html {
   const scale = new Scale(run, disturbedAt(run));
   const nodes = nodesOf(run);
@@ -57,7 +60,7 @@ ${events.map((event, index) => eventText(event, scale.x(event.at), (rows - label
 </svg></div>`;
 }
 
-/** What the drawing shows, for who does not see it. */
+/** Returns the timeline's text alternative for screen readers. */
 function inWords(run: CaseRun): string {
   return POLICIES.map((policy) => {
     const { overlapMs, longestGapMs, starts } = run.measures[policy];
@@ -77,7 +80,7 @@ function namesSvg({ policy, top, lanes, bottom }: Block, { measures }: CaseRun):
   })}<text class="${overlapMs > 0 ? "twice" : "quiet"}" x="${NAMES_WIDTH - 10}" y="${bottom + 15}" text-anchor="end">overlap ${timeText(overlapMs)}</text>`;
 }
 
-/** From the first fault until the last heal. One that is over at once is a line alone: nothing undoes it. */
+/** Shades the time from the first fault to the last heal. A momentary fault has no heal, and is not shaded. */
 function faultSvg({ events }: CaseRun, scale: Scale, top: number, bottom: number): Html {
   const of = (wanted: DrillEvent["kind"]): number[] => events.filter(({ kind }) => kind === wanted).map(({ at }) => at);
   const [from, until] = [Math.min(...of("fault")), Math.max(...of("heal"))];
@@ -110,7 +113,7 @@ function laneSvg({ stretches, phases }: Lane, policy: Policy, top: number, run: 
   return html`<line class="lane" x1="0" x2="100%" y1="${top + 2 + BAR}" y2="${top + 2 + BAR}"/>${stretches.map(({ instance, from, to, ordinal }) => html`<rect class="ran${ordinal % 2 ? "" : " even"}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${top + 2}" height="${BAR}"><title>${policy} ${ordinal}, ${instance}: ${spanText(Math.max(from, run.from), Math.min(to, run.to), scale)}</title></rect>`)}${phases.map(({ from, to, phase, reason, allocation }) => html`<rect class="phase ${phaseClass(phase)}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${phaseTop}" height="${PHASE}"><title>${phase}, allocation ${allocation}: ${spanText(from, to, scale)}${reason ? `; ${reason}` : ""}</title></rect>`)}`;
 }
 
-/** Each bar's number, where there is room, and beside the stripes of an overlap. */
+/** Renders each bar's number where there is room, clear of any overlap stripes. */
 function ordinalsSvg(
   { stretches }: Lane,
   top: number,
@@ -127,7 +130,7 @@ function ordinalsSvg(
   })}`;
 }
 
-/** Phases that are drawn alike: stands by, holds the lease, or is on the way. */
+/** Returns a lease phase's CSS class: "standby", "active", or "between" for every transitional phase. */
 function phaseClass(phase: string): string {
   return phase === "standby" || phase === "active" ? phase : "between";
 }
@@ -136,7 +139,10 @@ function spanText(from: number, to: number, { zero }: Scale): string {
   return `${((from - zero) / 1_000).toFixed(1)} s to ${((to - zero) / 1_000).toFixed(1)} s`;
 }
 
-/** Overlaps first, then gaps, the longest first: what finds no room is in the tooltip of its line. */
+/**
+ * Renders dimension lines for overlaps and gaps. Overlaps get label space first, then gaps, each longest first. A label
+ * without room appears only in its line's tooltip.
+ */
 function dimensionsSvg(policy: Policy, run: CaseRun, scale: Scale, top: number, y: number): Html {
   const byLength = (intervals: readonly Interval[]): Interval[] =>
     intervals.toSorted((a, b) => lengthOf(b) - lengthOf(a));
@@ -166,7 +172,7 @@ function eventLine({ kind }: DrillEvent, x: string, y: number, bottom: number): 
   return html`<line class="event ${kind}" x1="${x}" x2="${x}" y1="${y - 8}" y2="${bottom}"/>`;
 }
 
-/** Marks by shape, not by colour alone: a cross, an arrow head, a plus and a ring. */
+/** SVG paths that distinguish event kinds by shape as well as colour: a cross, an arrowhead, a plus and a ring. */
 const MARKS: Readonly<Record<DrillEvent["kind"], string>> = {
   fault: "M-4-4L4 4M-4 4L4-4",
   action: "M-3-4.5L4 0L-3 4.5Z",

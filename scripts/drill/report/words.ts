@@ -1,37 +1,40 @@
-/** Times and names as the report writes them. */
+/** Formats times, commits and descriptions for the drill report. */
 import { pluralize } from "../../command/format";
 import type { EarlierRuns, Policy } from "../result";
 
-/** What each policy is, in a line. */
+/** One-line description of each policy. */
 export const POLICY_WORDS: Readonly<Record<Policy, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:
     "the same program under the usual hand-written policy: no lease, no disconnect block, rescheduled without limit",
 };
 
-/** "0 ms", "240 ms", "9.3 s", "312 s": as fine as it was measured, no finer. The space does not break. */
+/** Formats a duration no more precisely than it was measured, with a non-breaking space: "240 ms", "9.3 s", "312 s". */
 export function timeText(ms: number): string {
   if (Math.round(ms) < 1_000) return `${Math.round(ms)}\u00a0ms`;
   return ms < 99_950 ? `${(ms / 1_000).toFixed(1)}\u00a0s` : `${Math.round(ms / 1_000)}\u00a0s`;
 }
 
-/** The same, where it is null when it never came. */
+/** Formats a duration, or returns the text `never` if it is null or undefined. */
 export function timeOrNever(ms: number | null | undefined, never: string): string {
   return ms === null || ms === undefined ? never : timeText(ms);
 }
 
-/** "2026-11-25 23:05 UTC". */
+/** Formats an ISO timestamp as "2026-11-25 23:05 UTC". */
 export function instantText(iso: string): string {
   const time = new Date(iso);
   return Number.isNaN(time.getTime()) ? iso : `${time.toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }
 
-/** As much of it as names it, and whether files differed from it. */
+/** Shortens a commit hash to 12 digits, keeping any "+changes" suffix. */
 export function shortCommit(commit: string): string {
   return commit.replace(/^([0-9a-f]{12})[0-9a-f]+/, "$1");
 }
 
-/** What runs are older than the rest, and why they count all the same. `code` marks what is a name. */
+/**
+ * Describes the runs carried over from an earlier commit, and the settings that differed.
+ * @param code formats an identifier, for example with backticks
+ */
 export function earlierText(
   { commit, values, runs }: EarlierRuns,
   code: (text: string) => string = (text) => text,

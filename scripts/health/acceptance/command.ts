@@ -1,4 +1,7 @@
-/** `gvfx smoke`, `sections` and `perf`: whether a side works, whether the sections are as the switch says, and how fast it answers. */
+/**
+ * `gvfx smoke`, `sections` and `perf`: check that a side (legacy or Nomad) works, that the app's sections match their
+ * switch, and how fast a side responds.
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Command, Option } from "commander";
@@ -16,13 +19,13 @@ import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
 export interface ChecksDependencies extends AcceptanceDependencies {
-  /** @default the environment's */
+  /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
   readonly smoke?: (connection: Connection, side: Side, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
-  /** @default the environment's */
+  /** Builds the checks of `gvfx sections`. @default checks against the real environment */
   readonly sections?: (connection: Connection, expected: SectionsExpected) => Promise<AcceptanceCheck[]>;
-  /** @default the environment's */
+  /** Builds the workloads of `gvfx perf`. @default perfWorkloads */
   readonly workloads?: (connection: Connection, side: Side) => Promise<Workload[]>;
-  /** File of the baseline. @default .gvfx/<environment>/perf-baseline.json */
+  /** Returns the path of the performance baseline. @default .gvfx/<environment>/perf-baseline.json */
   readonly baseline?: (env: Environment) => string;
 }
 
@@ -100,7 +103,10 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
   ];
 }
 
-/** Undefined when there is none. @throws Error when it cannot be read: a comparison with something else would prove nothing */
+/**
+ * Reads the performance baseline, or returns undefined if the file does not exist.
+ * @throws Error if the file is invalid, because a comparison with it would prove nothing
+ */
 function readBaseline(file: string): Baseline | undefined {
   if (!existsSync(file)) return undefined;
   const read = baselineSchema.safeParse(parseJson(readFileSync(file, "utf8")));

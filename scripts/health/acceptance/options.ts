@@ -1,4 +1,4 @@
-/** What acceptance needs of a side: addresses, token, and the data that the side has written. */
+/** Resolves what the acceptance checks need for a side: its addresses, its API token, and access to its data. */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
@@ -16,10 +16,16 @@ import type { SectionsExpected, SectionsOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
-/** The worker flushes its stream every second (BINGX_WS_FLUSH_INTERVAL_MS of the contract), and polls what it does not stream once a minute. */
+/**
+ * Time to wait for a new row. The worker flushes its stream every second (BINGX_WS_FLUSH_INTERVAL_MS in the contract),
+ * and polls other feeds once a minute.
+ */
 const APART = Duration.seconds(15);
 
-/** @throws Error when the lab is not up, or a credential is missing */
+/**
+ * Builds the options of the smoke checks for a side.
+ * @throws Error when the lab is not running, or a credential is missing
+ */
 export async function smokeOptions(connection: Connection, side: Side, signal?: AbortSignal): Promise<SmokeOptions> {
   const { env } = connection;
   const [convex, token] = await Promise.all([convexOf(connection, side), apiToken(connection, side)]);
@@ -42,7 +48,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     apart: APART,
     workerRuns: async () => {
       const { verdict } = await lease();
-      // Legacy's own worker writes into this Convex once the data has moved.
+      // After the data move, the legacy worker also writes to this Convex.
       return verdict === "held" || (verdict === "unleased" && (await convexOf(connection, "legacy")) === convex);
     },
     ...(ifCredentialed(() => leaseAccess(connection)) && {
@@ -72,7 +78,10 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
   };
 }
 
-/** Whose Convex a side writes into. After the data move legacy uses the platform's, as the move's evidence says; legacy's own is assumed when that cannot be read. */
+/**
+ * Returns the side whose Convex the given side writes to. Legacy uses the platform's once Consul records a successful
+ * data move, and is assumed to use its own if that record cannot be read.
+ */
 async function convexOf(connection: Connection, side: Side): Promise<Side> {
   if (side === "nomad") return side;
   const moved = async (): Promise<boolean> => {
@@ -83,7 +92,10 @@ async function convexOf(connection: Connection, side: Side): Promise<Side> {
   return (await moved().catch(() => false)) ? "nomad" : side;
 }
 
-/** @throws Error when the lab is not up, or a credential is missing */
+/**
+ * Builds the options of the section checks.
+ * @throws Error when the lab is not running, or a credential is missing
+ */
 export async function sectionsOptions(connection: Connection, expected: SectionsExpected): Promise<SectionsOptions> {
   return {
     expected,
@@ -96,7 +108,10 @@ export async function sectionsOptions(connection: Connection, expected: Sections
   };
 }
 
-/** Where a side's frontend may be asked: for Nomad the gateway of either app node. @throws Error when a lab publishes none */
+/**
+ * Returns a side's frontend URLs: for Nomad, one per app node's gateway.
+ * @throws Error when a lab publishes none
+ */
 export function frontendAddresses(connection: Connection, side: Side): string[] {
   const { env } = connection;
   return resolveSideUrls(connection, side, {
@@ -106,7 +121,7 @@ export function frontendAddresses(connection: Connection, side: Side): string[] 
   });
 }
 
-/** Likewise the RL service. */
+/** Returns a side's RL service URLs: for Nomad, one per app node's gateway. */
 export function rlAddresses(connection: Connection, side: Side): string[] {
   const { env } = connection;
   return resolveSideUrls(connection, side, {

@@ -4,10 +4,10 @@ import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 
 const REBUILD = "the frontend's image has another catalog: build it with this environment's pairs";
 
-/** A call whose first argument is a comma-separated list of pairs. */
+/** Matches a function call whose first argument is a comma-separated list of trading pairs. */
 const PAIR_LIST_CALL = /([\w$]+)\(\s*["'`]([A-Za-z0-9,-]*USD[A-Za-z0-9,-]*)["'`]\s*,/g;
 
-/** URLs of the page's own scripts. Those for browsers without modules are left out. */
+/** Returns the URLs of a page's same-origin scripts, except `nomodule` ones. */
 export function findScripts(html: string, pageUrl: string): string[] {
   const urls = [...html.matchAll(/<script\b[^>]*\ssrc="([^"]+)"[^>]*>/gi)]
     .filter(([tag]) => !/\snomodule/i.test(tag))
@@ -17,8 +17,9 @@ export function findScripts(html: string, pageUrl: string): string[] {
 }
 
 /**
- * Next.js inlines the two NEXT_PUBLIC_MARKET_* lists, which the app passes to one function: gold first, then crypto.
- * Single pair names prove nothing, since every build also contains the app's default pairs.
+ * Extracts market catalogs from a script bundle. Next.js inlines the two NEXT_PUBLIC_MARKET_* lists, which the app
+ * passes to one function: gold first, then crypto. Finding single pair names would prove nothing, since every build
+ * also contains the app's default pairs.
  */
 function findCatalogs(script: string): MarketCatalog[] {
   const calls = [...script.matchAll(PAIR_LIST_CALL)].map(([, callee, list]) => ({ callee, pairs: list.split(",") }));
@@ -29,7 +30,7 @@ function findCatalogs(script: string): MarketCatalog[] {
     );
 }
 
-/** Whether a page offers exactly the section's pairs, in order. */
+/** Checks that a page offers exactly the section's pairs, in order. */
 export function checkPageCatalog(
   html: string,
   scripts: readonly string[],
@@ -43,7 +44,7 @@ export function checkPageCatalog(
   if (scripts.some((script) => script.includes(`NEXT_PUBLIC_MARKET_${section.toUpperCase()}_PAIRS`)))
     return fail(`/${section} was built without a catalog, and offers the app's default pairs`, REBUILD);
 
-  // A page that the server renders names its pairs itself.
+  // A server-rendered page has the pair names in its HTML.
   const missing = wanted.filter((pair) => !html.includes(pair));
   if (missing.length === 0) return pass(`a page with ${expected}`);
   if (scripts.length === 0) return fail(`/${section} does not name ${missing.join(", ")}`, REBUILD);

@@ -1,4 +1,7 @@
-/** How fast a side answers, as ratios to a baseline that was measured before, on legacy say: figures of two machines compare, those of a number on paper do not. */
+/**
+ * Measures a side's latency relative to a recorded baseline, such as legacy's. A ratio between two machines is
+ * meaningful where an absolute limit is not.
+ */
 import { z } from "zod";
 import { fail, inconclusive, pass } from "../../command/outcome";
 import { pluralize } from "../../command/format";
@@ -7,21 +10,24 @@ import type { Performed } from "./perform";
 import type { Checked, Figure } from "./result";
 
 export interface Workload {
-  /** Unique, and the name by which a baseline knows it. */
+  /** Unique id that matches the workload to its baseline entry. */
   readonly id: string;
   readonly title: string;
-  /** One request. @throws Error when it is not answered as it should be */
+  /** Sends one request. @throws Error on an unexpected response */
   once(signal: AbortSignal): Promise<void>;
 }
 
 export interface LoadShape {
-  /** Requests at once. */
+  /** Number of concurrent requests. */
   readonly concurrency: number;
-  /** Requests of each workload, after as many that are not counted as run at once. */
+  /** Number of measured requests per workload, after `concurrency` warm-up requests. */
   readonly iterations: number;
 }
 
-/** As the app's own scripts (scripts/perf: 5 at once, 20 in all), with enough for a 95th percentile. */
+/**
+ * Default load: the concurrency of the app's own scripts/perf (5 concurrent, 20 in total), with enough requests for a
+ * 95th percentile.
+ */
 export const SHAPE: LoadShape = { concurrency: 5, iterations: 200 };
 
 const measuredSchema = z.object({
@@ -31,7 +37,7 @@ const measuredSchema = z.object({
   perSecond: z.number().positive(),
   failed: z.number().int(),
 });
-/** Milliseconds, but for perSecond. */
+/** One workload's results. `p50` and `p95` are in milliseconds. */
 export type Measured = z.output<typeof measuredSchema>;
 
 export const baselineSchema = z.object({
@@ -44,7 +50,7 @@ export const baselineSchema = z.object({
 });
 export type Baseline = z.output<typeof baselineSchema>;
 
-/** One workload after the other, so none is in another's way. */
+/** Measures the workloads one at a time, so that they do not affect each other. */
 export async function measure(
   workloads: readonly Workload[],
   { concurrency, iterations }: LoadShape,
@@ -61,7 +67,7 @@ export async function measure(
     let failed = 0;
     let left = iterations;
     const asker = async (): Promise<void> => {
-      // The first of each opens its connection, and is not counted.
+      // Each client's first request opens its connection, and is not counted.
       await once(signal).catch(() => undefined);
       while (left-- > 0) {
         signal.throwIfAborted();
@@ -85,7 +91,10 @@ export async function measure(
   return measured;
 }
 
-/** @param atMostRatio of the 95th percentile to the baseline's: more fails */
+/**
+ * Compares the measurements with a baseline, and returns the resulting checks and figures.
+ * @param atMostRatio highest passing ratio of the 95th percentile to the baseline's
+ */
 export function compared(
   workloads: readonly Workload[],
   measured: readonly Measured[],

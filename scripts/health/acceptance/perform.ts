@@ -1,4 +1,4 @@
-/** What every acceptance command does with its checks: report, exit status. */
+/** The wrapper shared by all acceptance commands: it saves and prints the report, and sets the exit status. */
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -8,13 +8,13 @@ import { textAcceptance, writeAcceptance } from "./report";
 import { verdictOf, type AcceptanceResult } from "./result";
 
 export interface AcceptanceDependencies extends CommandIo {
-  /** Writes the report. @returns the page's path. @default below .gvfx */
+  /** Writes the report and returns the HTML page's path. @default writes below .gvfx */
   readonly save?: (result: AcceptanceResult) => string;
 }
 
 export type Performed = Pick<AcceptanceResult, "checks"> & Partial<Pick<AcceptanceResult, "figures" | "lanes">>;
 
-/** @returns what makes the action of a command of that name of what performs its checks */
+/** Returns a factory that turns a command's name and check function into its Commander action. */
 export function performer(environment: () => Environment, io: AcceptanceDependencies = {}) {
   const { save = writeAcceptance } = io;
   const run = createActionFactory(environment, io, { interrupt: {} });

@@ -1,4 +1,4 @@
-/** Results of an acceptance command: a text table, JSON, and one self-contained page. */
+/** Renders an acceptance command's results as a text table, JSON, and a self-contained HTML page. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Verdict } from "../../command/outcome";
@@ -44,7 +44,7 @@ const figureText = ({ value, unit, atMost }: Figure): string =>
 const rounded = (value: number): string =>
   Number.isInteger(value) ? String(value) : value.toFixed(Math.abs(value) < 10 ? 2 : 1);
 
-/** Writes result.json and report.html into a folder of their own. @returns the page's path */
+/** Writes result.json and report.html into a new timestamped folder, and returns the path of report.html. */
 export function writeAcceptance(
   result: AcceptanceResult,
   parent = join(".gvfx", result.environment, "acceptance", result.name),
@@ -119,7 +119,10 @@ const LABEL_WIDTH = 170;
 const CHART_WIDTH = 760;
 const ROW_HEIGHT = 26;
 
-/** A bar for each stretch. Its text is in its title, and in the table below for readers who cannot tell the colours apart. */
+/**
+ * Renders the timeline as one bar per interval. Each bar's text is in its tooltip, and in a table for readers who
+ * cannot distinguish the colours.
+ */
 function timeline(lanes: readonly Lane[]): Html {
   const end = Math.max(1, ...lanes.flatMap(({ stretches }) => stretches.map(({ to }) => to)));
   const x = (at: number): string => (LABEL_WIDTH + (at / end) * CHART_WIDTH).toFixed(1);

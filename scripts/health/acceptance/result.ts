@@ -1,11 +1,11 @@
-/** What every acceptance command comes to: checks with a verdict each, figures, and who ran when. */
+/** The result of an acceptance command: checks with their verdicts, measured figures, and a timeline. */
 import { setMaxListeners } from "node:events";
 import { inconclusive, pass, type Outcome, type Verdict } from "../../command/outcome";
 import { errorMessage } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 
 export interface AcceptanceCheck {
-  /** Unique within its command, for programs that read the JSON. */
+  /** Identifies the check in the JSON output. Unique within a command. */
   readonly id: string;
   readonly title: string;
   run(signal: AbortSignal): Promise<Outcome>;
@@ -13,23 +13,23 @@ export interface AcceptanceCheck {
 
 export type Checked = Pick<AcceptanceCheck, "id" | "title"> & { readonly outcome: Outcome };
 
-/** A number that was measured. */
+/** A measured value with its unit and optional limit. */
 export interface Figure {
   readonly title: string;
   readonly value: number;
-  /** "ms", "requests", "ratio": as it is read after the number. */
+  /** Unit printed after the value, such as "ms", "requests" or "ratio". */
   readonly unit: string;
-  /** Largest value that passes. @default nothing is promised of it */
+  /** Largest value that passes. @default no limit */
   readonly atMost?: number;
 }
 
-/** A line of a timeline. Times in milliseconds since the command began. */
+/** One row of a timeline. Times are in milliseconds since the command began. */
 export interface Lane {
   readonly label: string;
   readonly stretches: readonly {
     readonly from: number;
     readonly to: number;
-    /** good: it served or ran; bad: it failed; fault: something was broken or done on purpose. */ readonly kind:
+    /** `good`: served or ran; `bad`: failed; `fault`: a deliberate disruption. */ readonly kind:
       "good" | "bad" | "fault";
     readonly what: string;
   }[];
@@ -37,10 +37,10 @@ export interface Lane {
 
 export interface AcceptanceResult {
   readonly version: 1;
-  /** Of the command: "smoke". */
+  /** Name of the command, such as "smoke". */
   readonly name: string;
   readonly environment: string;
-  /** ISO time at which it began. */
+  /** When the command began, in ISO 8601. */
   readonly createdAt: string;
   readonly verdict: Verdict;
   readonly checks: readonly Checked[];
@@ -52,9 +52,9 @@ export function verdictOf(checks: readonly Pick<Checked, "outcome">[]): Verdict 
   return worstVerdict(checks.map(({ outcome }) => outcome.verdict));
 }
 
-/** All at once, in their order. What throws could not be judged. */
+/** Runs all checks concurrently, and returns their results in order. A check that throws is inconclusive. */
 export async function runAcceptance(checks: readonly AcceptanceCheck[], signal: AbortSignal): Promise<Checked[]> {
-  // Every request of every check listens; there are many, and each ends.
+  // Every request adds an abort listener. There are many, but each is removed when its request ends.
   setMaxListeners(0, signal);
   return Promise.all(checks.map(async ({ id, title, run }) => ({ id, title, outcome: await outcomeOf(run, signal) })));
 }
@@ -70,10 +70,13 @@ async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Prom
   }
 }
 
-/** More are counted, not listed. */
+/** Maximum number of items to list in a message. The rest are shown as a count. */
 const MOST_LISTED = 6;
 
-/** Many checks as the outcome of one gate: the worst verdict, what did not pass, and what mends it. @param again the command that shows all of them */
+/**
+ * Combines checks into one outcome for a gate: the worst verdict, the checks that have it, and their fixes.
+ * @param again the command that shows every check
+ */
 export function foldChecks(checks: readonly Checked[], again: string): Outcome {
   if (checks.length === 0) return inconclusive("nothing was checked", `see why: ${again}`);
   const verdict = verdictOf(checks);
@@ -88,7 +91,7 @@ export function foldChecks(checks: readonly Checked[], again: string): Outcome {
   };
 }
 
-/** The first few, and how many more there are. */
+/** Joins the first few sentences, and appends the number of omitted ones. */
 export function listed(sentences: readonly string[]): string {
   const more = sentences.length - MOST_LISTED;
   return `${sentences.slice(0, MOST_LISTED).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;

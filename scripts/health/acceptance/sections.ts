@@ -14,19 +14,19 @@ const ANSWER_TIMEOUT = Duration.seconds(15);
 
 export interface SectionsOptions {
   readonly expected: SectionsExpected;
-  /** Base addresses of every gateway's frontend; each is asked. */
+  /** Base URLs of the frontend, one per gateway. Each is checked. */
   readonly frontends: readonly string[];
-  /** Base addresses of every gateway's API. */
+  /** Base URLs of the API, one per gateway. */
   readonly apis: readonly string[];
   readonly token: string | undefined;
   readonly catalog: MarketCatalog;
   /** Pairs that the worker ingests. @default all of the catalog */
   readonly ingested?: readonly string[];
-  /** Candle interval to load. @default "1m", with which charts open */
+  /** Candle interval to load. @default "1m", the charts' initial interval */
   readonly interval?: string;
 }
 
-/** The gateway's own words (constructs/gateway/haproxy.ts). */
+/** Matches the gateway's response for a closed section (constructs/gateway/haproxy.ts). */
 const CLOSED = /not open yet/;
 
 const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), section: z.enum(SECTIONS) })) });
@@ -58,7 +58,10 @@ export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
   ]);
 }
 
-/** Takes the charts' own way to the platform's data: through the frontend's proxy, without a token. */
+/**
+ * Builds the check that every pair's candles load by the same route that the charts use: through the frontend's proxy,
+ * without a token.
+ */
 function candlesCheck(
   section: Section,
   { frontends, catalog, ingested, interval = "1m" }: SectionsOptions,
@@ -98,7 +101,7 @@ function candlesCheck(
   };
 }
 
-/** Always asks Nomad's side, also while traffic goes to legacy: legacy has its own pages. */
+/** Sends a request to the Nomad side, even while traffic goes to legacy, which has its own pages. */
 const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
   requestApp(url, { side: "nomad", token, signal, responseTimeout: ANSWER_TIMEOUT });
 
@@ -136,7 +139,7 @@ async function route(
 ): Promise<Outcome> {
   const { status, headers, text } = await ask(url, undefined, signal);
   if (expected === "closed") {
-    // An app that has no such page answers 404 as well.
+    // An app without this page also returns 404, so check that the gateway sent it.
     if (status === 404 && !CLOSED.test(text))
       return fail(
         `/${section} answered 404 from the app, not the gateway: the app has no such page`,

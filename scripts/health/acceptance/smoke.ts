@@ -1,6 +1,6 @@
 /**
- * Checks that a side works, by its answers and by the rows that it has written. The app answers 200 with zeros when its
- * store fails, so a good status and an empty list prove nothing. Recent rows, followed by new ones, do.
+ * Checks that a side works, from its responses and the rows that it has written. The app returns 200 with zeros when
+ * its store fails, so a good status and an empty list prove nothing. Recent rows followed by new ones do.
  */
 import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
@@ -15,33 +15,38 @@ import type { Side } from "../../systems/sides";
 import { listed, type AcceptanceCheck } from "./result";
 import { FRONTEND_PROXY, requestApp } from "../../systems/app/request";
 
-/** Reads go to Convex, which may be busy. The gateway waits as long for ordinary calls. */
+/** Response timeout. Reads go to Convex, which may be busy; the gateway allows ordinary calls the same time. */
 const ANSWER_TIMEOUT = Duration.seconds(15);
 
 export interface SmokeOptions {
   readonly side: Side;
-  /** Base addresses of the API; each is asked. */
+  /** Base URLs of the API. Each is checked. */
   readonly apis: readonly string[];
   /** Base addresses of the frontend. */
   readonly frontends: readonly string[];
   /** Base addresses of the RL service. */
   readonly rlServices: readonly string[];
-  /** API_TOKEN; undefined where the app has none, and accepts every call. */
+  /** The app's API_TOKEN; undefined if the app has none and accepts every call. */
   readonly token: string | undefined;
   /** Pairs that the worker ingests. */
   readonly pairs: readonly string[];
   readonly data: MarketData;
   /** Longest time without a row of each feed while the worker runs (coverage.maxSilence of the environment). */
   readonly maxSilence: Readonly<Record<Feed, Duration>>;
-  /** Interval of the candles that are asked for: the shortest that is ingested. */
+  /** Candle interval to query: the shortest that is ingested. */
   readonly interval: string;
-  /** Time between two looks, within which a new row must come. */
+  /** Time between two queries, within which a new row must arrive. */
   readonly apart: Duration;
-  /** Decides whether missing rows are a failure. @returns whether a worker runs, as far as can be seen */
+  /** Returns whether a worker is known to be running, which decides whether missing rows are a failure. */
   readonly workerRuns: () => Promise<boolean>;
-  /** Names the workers when two run, or when one runs that may not; left out where this cannot be seen. */
+  /**
+   * Describes the workers if two are running, or if one runs without permission. Omitted if this cannot be determined.
+   */
   readonly twoWorkers?: () => Promise<string | undefined>;
-  /** Address from which the running worker's orders come; left out where any address will do, or where it cannot be seen. */
+  /**
+   * Returns the public address of the running worker's orders. Omitted if any address is allowed, or if it cannot be
+   * determined.
+   */
   readonly publicAddress?: () => Promise<WorkerState["publicAddress"]>;
   readonly wait: (time: Duration, signal: AbortSignal) => Promise<void>;
   readonly commands: { readonly why: string; readonly lease: string; readonly log: string };
@@ -77,9 +82,9 @@ const SHAPES = {
   riskLimits: z.array(z.object({ id: z.string() })),
 } as const;
 
-/** Reads that require the token (contracts: auth bearer). */
+/** API paths that require the bearer token, according to the app's contract. */
 const PROTECTED = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
-/** Feeds that get new rows all the time; funding comes every eight hours. */
+/** Feeds that receive new rows continuously. Excludes funding, which arrives every eight hours. */
 export const LIVE_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
@@ -210,7 +215,10 @@ const counted =
     return `${length} ${length === 1 ? one : many}`;
   };
 
-/** The gateway sends a read to the side that the header names, not to the side of its switch, and says which side answered. Legacy is asked directly. */
+/**
+ * Sends a read to one side, and verifies that it responded. The gateway routes by a request header instead of its
+ * traffic switch, and names the responding side in a header. Legacy is requested directly.
+ */
 async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
   const answer = await requestApp(url, { side, token, signal, responseTimeout: ANSWER_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
@@ -219,7 +227,7 @@ async function askSide(side: Side, url: string, token: string | undefined, signa
   return answer;
 }
 
-/** An address that cannot be reached is a failure, unless the check was interrupted. */
+/** Runs a check of one URL, and reports a thrown error as a failure unless the check was interrupted. */
 async function reached(
   judge: () => Promise<Outcome>,
   url: string,
@@ -284,7 +292,9 @@ function paged({ status, headers, text }: HttpResponse): Outcome {
     : fail("it answered 200 without a page", "check what is listening there: it is not the app");
 }
 
-/** Newest row of a pair's feed; undefined when there is none within the feed's longest silence. */
+/**
+ * Returns the time of the newest row in a pair's feed, or undefined if there is none within the feed's `maxSilence`.
+ */
 export async function newest(
   { data, maxSilence, interval }: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
   pair: string,
@@ -292,7 +302,7 @@ export async function newest(
   now: number,
 ): Promise<number | undefined> {
   const from = now - maxSilence[feed].milliseconds;
-  // A candle is written while it is open, and its time is when it opened.
+  // A candle is written while it is open but carries its opening time, so look back one more minute.
   if (feed === "candles") return (await data.openTimes(pair, interval, from - Duration.minutes(1).milliseconds)).at(-1);
   return (await data.times(feed, pair, from)).at(-1);
 }

@@ -1,4 +1,4 @@
-/** What is asked again and again to see how fast a side is: reads alone, so it may be run on a system that trades. */
+/** The requests that `gvfx perf` repeats. All are reads, so they are safe on a live trading system. */
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
 import { apiAddresses, apiToken } from "../../data/backfill/backfill-access";
@@ -9,7 +9,10 @@ import { requestApp } from "../../systems/app/request";
 
 const ANSWER_TIMEOUT = Duration.seconds(15);
 
-/** By the first gateway of the side; the app's scripts go to one address too. @throws Error when the lab is not up, or a credential is missing */
+/**
+ * Returns the workloads for a side. Like the app's own scripts, they use a single address: the side's first.
+ * @throws Error when the lab is not running, or a credential is missing
+ */
 export async function perfWorkloads(connection: Connection, side: Side): Promise<Workload[]> {
   const { env } = connection;
   const token = await apiToken(connection, side);

@@ -16,9 +16,9 @@ import { runScript } from "../../systems/ssh";
 import { runningTasks } from "../inside/tasks";
 
 export interface AlertsDependencies extends CommandIo {
-  /** @default the environment's Nomad */
+  /** Creates the Nomad client. @default a client with the environment's reader token */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations">;
-  /** @default SSH */
+  /** Runs a shell script on a node. @default over SSH */
   readonly script?: typeof runScript;
 }
 
@@ -28,7 +28,10 @@ const resultSchema = z.object({
   hasHeartbeat: z.boolean(),
 });
 
-/** Runs in the guardian's container: the route accepts requests from loopback only. */
+/**
+ * JavaScript that requests a test alert. It runs in the guardian's container, because the route accepts only loopback
+ * requests.
+ */
 const REQUEST = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
 
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {

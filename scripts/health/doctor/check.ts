@@ -1,14 +1,14 @@
-/** What a check is, and its possible outcomes. */
+/** Types for a doctor check and its outcomes. */
 import type { DoctorContext } from "./context";
 import type { Outcome } from "../../command/outcome";
 
 export interface Check {
-  /** Unique, for scripts that read the JSON, for example `server-1.clock`. */
+  /** Unique id in the JSON output, for example `server-1.clock`. */
   readonly id: string;
-  /** What is checked: a node, or a service. Results are grouped by it. */
+  /** The node or service that is checked. Results are grouped by target. */
   readonly target: string;
   readonly title: string;
-  /** What it connects to, and the credentials that it uses. */
+  /** The endpoints and credentials that the check uses. */
   readonly needs: readonly string[];
   run(context: DoctorContext): Promise<Outcome>;
 }
@@ -25,17 +25,17 @@ export function isWarning(outcome: Outcome): outcome is Warning {
 }
 
 export interface CheckScope {
-  /** Adds what only a deploy needs: its tools, its rights in the tailnet and the adoption. @default false */
+  /** Adds the checks that only a deploy needs: local tools, tailnet permissions and cluster adoption. @default false */
   readonly forDeploy?: boolean;
 }
 
-/** Something that cannot be checked from here. The report lists it as not checked. */
+/** An item that doctor cannot check from this machine. The report lists it as not checked. */
 export interface NotChecked {
   readonly title: string;
   readonly why: string;
-  /** How to check it by hand. */
+  /** Instructions for checking the item manually. */
   readonly how: string;
 }
 
-/** The fix for anything that only root can see on a node. */
+/** The suggested fix when a check needs root access on a node. */
 export const GRANT_SUDO = "Give the SSH user passwordless sudo (see the login check)";

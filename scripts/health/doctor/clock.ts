@@ -1,11 +1,12 @@
-/** Whether another clock is near enough, given how well it was read. */
+/** Checks a remote clock's offset against a limit, allowing for measurement uncertainty. */
 import type { Duration } from "../../../contracts/units";
 import type { ClockOffset } from "../../systems/http";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 
 /**
- * @param limit still right
- * @param consequence of being further away
+ * Evaluates a clock offset. It is inconclusive if the uncertainty spans the limit.
+ * @param limit largest acceptable offset
+ * @param consequence describes the effect of a larger offset, for the message
  */
 export function clockOutcome(
   offset: ClockOffset | undefined,

@@ -1,4 +1,6 @@
-/** `gvfx doctor` checks, before the first deploy of foundation, that everything answers as the environment says. */
+/**
+ * `gvfx doctor`: checks, before the first deploy of foundation, that the nodes and services match the environment file.
+ */
 import { Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import { documentationValues, leadsNowhere } from "../../../environments/documentation";
@@ -28,23 +30,25 @@ import { NO_PROGRESS, terminalProgress } from "./progress";
 import { EXIT_CODES, jsonReport, redacted, textReport } from "./report";
 import { bounded, runChecks } from "./runner";
 
-/** Long enough for a node that is slow to log in to and slow to write; a person still waits for it. */
+/**
+ * Time limit for all checks: enough for a node with a slow login and a slow disk, and short enough for an operator to
+ * wait.
+ */
 const RUN_LIMIT = Duration.seconds(60);
 
-/** What the command depends on. */
 export interface DoctorDependencies extends CommandIo {
-  /** @default the environment that GVFX_ENV names */
+  /** Loads the environment. @default the one that GVFX_ENV names */
   readonly environment?: () => Environment;
-  /** Values that are still to be filled in. @default those left from the worked example */
+  /** Finds the placeholder values in an environment. @default those left from the worked example */
   readonly toFillIn?: typeof documentationValues;
   readonly apis?: ApiAddresses;
   /** Show progress while checks run. @default whether standard output is a terminal */
   readonly terminal?: boolean;
-  /** @default 60 s */
+  /** Time limit for all checks. @default 60 s */
   readonly limit?: Duration;
 }
 
-/** Every check that the environment calls for. */
+/** Returns every check that applies to the environment. */
 export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
   return [
     ...nodeChecks(env),
@@ -60,7 +64,10 @@ export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
   ];
 }
 
-/** Lists values left from the worked example, instead of checks at addresses that do not exist. */
+/**
+ * Returns a failing check for each placeholder left from the worked example. These replace the real checks, whose
+ * addresses would not exist.
+ */
 function unfilled(env: Environment, values: ReturnType<typeof documentationValues>): Check[] {
   const file = fileOf(env.name);
   return values.map(({ path, value }) => ({

@@ -1,4 +1,4 @@
-/** What checks look through: one client a service, one look a node, shared by every check of it. */
+/** The context that all doctor checks share: one client per service, and one cached probe per node. */
 import type { Credentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
 import { readDockerLogin } from "../../systems/docker-config";
@@ -15,7 +15,7 @@ import type { NodeFacts } from "./probe/facts";
 import { probePlan, type ProbedNode } from "./probe/plan";
 import { probeNode } from "./probe/probe";
 
-/** Addresses of the two services on the internet; others in tests. */
+/** URLs of the Tailscale and Vultr APIs. Tests override them. */
 export interface ApiAddresses {
   readonly tailscale: string;
   readonly vultr: string;
@@ -27,34 +27,34 @@ export interface DoctorContext {
   readonly env: Environment;
   readonly credentials: Credentials;
   readonly consul: ConsulClient;
-  /** The Vault server at one of `vault.servers`, or at `vault.address`. */
+  /** Returns a client for one of `vault.servers`, or by default for `vault.address`. */
   vault(server?: string): VaultClient;
   readonly registry: RegistryClient;
   /** Whether the operator has a login for `registry`. */
   hasRegistryLogin(): Promise<boolean>;
-  /** Any registry, with the operator's login for it. */
+  /** Returns a client for any registry, using the operator's login for it. */
   registryAt(host: string): RegistryClient;
   readonly vultr: VultrClient;
-  /** Undefined without credentials. */
+  /** The Tailscale API client; undefined without credentials. */
   readonly tailscale: TailscaleClient | undefined;
   devices(tailscale: TailscaleClient): Promise<TailnetDevice[]>;
   facts(node: ProbedNode): Promise<NodeFacts>;
   consulAgent(node: ProbedNode): Promise<ConsulAgent>;
   sshTarget(node: ProbedNode): SshTarget;
-  /** For the programs that checks start. */
+  /** Options for the child processes that checks start. */
   readonly programOptions: { readonly signal: AbortSignal; readonly variables?: Variables };
 }
 
 export interface ContextOptions {
-  /** Ends every request and login. */
+  /** Aborts every request and SSH session. */
   readonly signal: AbortSignal;
-  /** @default the services' own */
+  /** URLs of the external APIs. @default the public ones */
   readonly apis?: ApiAddresses;
-  /** Environment of ssh, Terraform and credential helpers. @default that of this process */
+  /** Environment variables for ssh, Terraform and credential helpers. @default this process's */
   readonly sshVariables?: Readonly<Record<string, string | undefined>>;
-  /** File of the key to log in to nodes with, the only one that is tried. @default what the operator's ssh finds */
+  /** The only private key file to try for SSH logins. @default the keys that the operator's ssh finds */
   readonly identityFile?: string;
-  /** Where this machine reaches an address, `host:port`. @default there */
+  /** Translates a `host:port` to the address at which this machine reaches it. @default no translation */
   readonly reach?: (address: string) => string;
 }
 

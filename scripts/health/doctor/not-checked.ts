@@ -1,4 +1,4 @@
-/** What nobody can see from the operator's machine before a deploy, said aloud. */
+/** Lists what doctor cannot check from the operator's machine before a deploy, for the report. */
 import { nomadApiName } from "../../../contracts/identity";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../environments/schema";

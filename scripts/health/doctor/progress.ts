@@ -1,18 +1,18 @@
-/** What a person at a terminal sees while checks run: one line a target. */
+/** Shows doctor's progress on a terminal, one line per target. */
 import { listenForNotices } from "../../command/notices";
 import type { Check } from "./check";
 import type { Result } from "./runner";
 
 export interface Progress {
-  /** To be told as each check ends. */
+  /** Updates the display. Call it as each check finishes. */
   readonly onResult: (result: Result) => void;
-  /** Ends when every check has, and leaves nothing on the screen. */
+  /** Resolves once all checks have finished and the display is cleared. */
   readonly done: () => Promise<void>;
 }
 
 export const NO_PROGRESS: Progress = { onResult: () => undefined, done: async () => undefined };
 
-/** Loads its library only here: a pipe needs none. */
+/** Starts the progress display. listr2 is imported lazily, because piped output does not need it. */
 export async function terminalProgress(checks: readonly Check[]): Promise<Progress> {
   const { Listr } = await import("listr2");
   const targets = [...new Set(checks.map((check) => check.target))].map((target) => {
@@ -45,7 +45,7 @@ export async function terminalProgress(checks: readonly Check[]): Promise<Progre
           ),
       },
     ],
-    // The command itself hears an interrupt, and reports what was seen by then.
+    // The command handles an interrupt itself, and reports the results so far.
     { concurrent: true, registerSignalListeners: false, rendererOptions: { clearOutput: true } },
   );
   const running = list.run();
@@ -61,7 +61,7 @@ export async function terminalProgress(checks: readonly Check[]): Promise<Progre
   };
 }
 
-/** A row below the targets, which has no title until there is a notice. */
+/** Shows notices in a row below the targets. The row stays hidden until the first notice. */
 async function showNotices(task: { title: string }, until: readonly Promise<void>[]): Promise<void> {
   const notices: string[] = [];
   const stopListening = listenForNotices((text) => {

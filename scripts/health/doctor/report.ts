@@ -1,4 +1,4 @@
-/** Results for people and for programs. */
+/** Formats doctor's results as text and as JSON. */
 import { verdictOf } from "../acceptance/result";
 import { groupBy } from "../../command/collections";
 import { pluralize } from "../../command/format";
@@ -7,10 +7,13 @@ import { isWarning, type NotChecked } from "./check";
 import type { Verdict } from "../../command/outcome";
 import { type Result } from "./runner";
 
-/** 2 is the shell's own for a wrong call. */
+/** Exit code for each verdict. 2 is skipped because shells use it for incorrect usage. */
 export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
 
-/** One line a check, grouped by target; below those that did not pass, how to mend them, once for neighbours that are mended alike. */
+/**
+ * Formats one line per check, grouped by target. A check that did not pass is followed by its fix, printed once for
+ * consecutive checks that share it.
+ */
 export function textReport(environment: string, results: readonly Result[], notChecked: readonly NotChecked[]): string {
   const width = Math.max(0, ...results.map(({ check }) => check.title.length));
   const byTarget = groupBy(results, ({ check }) => check.target);
@@ -42,7 +45,7 @@ function targetLines(results: readonly Result[], width: number): string[] {
   });
 }
 
-/** Lines after the first are commands. They are not indented, so a here-document can be pasted. */
+/** Formats a fix. Lines after the first are commands, left unindented so that a here-document can be pasted. */
 function formatFix(fix: string): string {
   const [first, ...commands] = fix.split("\n");
   return [`      Fix: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");
@@ -75,10 +78,7 @@ export function jsonReport(environment: string, results: readonly Result[], notC
   return `${JSON.stringify({ environment, verdict: verdictOf(results), counts: counts(results), checks, notChecked }, undefined, 2)}\n`;
 }
 
-/**
- * Takes secrets out of a result. No client passes one on; a server that repeats
- * what it was sent in an error would.
- */
+/** Removes secrets from a result. The clients never include one, but a server might echo it in an error message. */
 export function redacted({ check, outcome }: Result, secrets: readonly string[]): Result {
   const clean = (text: string): string =>
     secrets.filter((secret) => secret.length > 0).reduce((rest, secret) => rest.replaceAll(secret, "(secret)"), text);

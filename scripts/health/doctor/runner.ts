@@ -1,4 +1,4 @@
-/** Runs every check at once, within a bound. */
+/** Runs all doctor checks concurrently, within a time limit. */
 import { setMaxListeners } from "node:events";
 import { ProblemError } from "../../../contracts/problem";
 import type { Duration } from "../../../contracts/units";
@@ -19,7 +19,7 @@ export interface RunOptions {
   readonly onResult?: (result: Result) => void;
 }
 
-/** Results in the order of the checks. */
+/** Runs the checks concurrently, and returns their results in the order given. */
 export async function runChecks(
   checks: readonly Check[],
   context: DoctorContext,
@@ -61,14 +61,17 @@ async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome>
   }
 }
 
-/** A signal that aborts after `limit`, or with another signal. `release` aborts it too, which ends requests that checks left open. */
+/**
+ * Returns a signal that aborts after `limit` or when `other` does. `release` also aborts it, which ends requests that
+ * checks left open.
+ */
 export function bounded(
   limit: Duration,
   other: AbortSignal,
 ): { readonly signal: AbortSignal; readonly release: () => void } {
   const controller = new AbortController();
   const signal = AbortSignal.any([controller.signal, other]);
-  // Every connection listens; there are many, and each ends.
+  // Every connection adds an abort listener. There are many, but each is removed when its connection ends.
   setMaxListeners(0, signal);
   const timer = setTimeout(() => controller.abort(), limit.milliseconds);
   return {

@@ -1,56 +1,81 @@
-/** Where each line is drawn, and why there. */
+/** The thresholds that doctor applies, each with its rationale. */
 import { Duration, Size } from "../../../contracts/units";
 
 /**
- * A node's clock against this machine's. The exchange refuses an order whose
- * timestamp is older than BINGX_RECV_WINDOW, 5 s by default: a tenth of it leaves
- * the rest to the network. The logs of two nodes can still be laid side by side.
+ * Maximum offset between a node's clock and this machine's. The exchange rejects an order whose timestamp is older than
+ * BINGX_RECV_WINDOW, 5 s by default. A tenth of that leaves the rest for the network, and keeps two nodes' logs
+ * comparable.
  */
 export const NODE_CLOCK_SKEW = Duration.ms(500);
 
 /**
- * Consul's and Vault's clocks. Both allow 60 s between the clock that signed a
- * workload's identity and theirs (clock_skew_leeway); half of that, since either may drift.
+ * Maximum offset of Consul's and Vault's clocks. Both allow 60 s of skew from the clock that signed a workload identity
+ * (clock_skew_leeway). The limit is half of that, since either clock may drift.
  */
 export const SERVER_CLOCK_SKEW = Duration.seconds(30);
 
 /**
- * 99th percentile of synchronous 4 KiB writes. Raft answers only after a write is on
- * disk; etcd's guidance for the same design is below 10 ms, and a slower disk shows as
- * leader elections, each of which costs the worker failover_heartbeat_ttl.
+ * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd's
+ * guidance for the same design is below 10 ms. A slower disk causes leader elections, each of which costs the worker
+ * failover_heartbeat_ttl.
  */
 export const SYNC_P99 = Duration.ms(10);
-/** Fewer writes than this within the probe's limit mean a disk far beyond the line. */
+/**
+ * Minimum number of writes that must finish within the probe's time limit. Fewer means that the disk is far too slow.
+ */
 export const MIN_SYNC_SAMPLES = 20;
 
-/** Nomad's state, logs of allocations and their ephemeral disks, on top of what the node reserves. */
+/** Free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk. */
 export const NOMAD_DISK = Size.gibibytes(5);
-/** A Consul agent keeps its services, checks and a few logs. */
+/** Free space for a Consul agent's services, checks and logs. */
 export const CONSUL_DISK = Size.gibibytes(1);
-/** Two versions of each image while a canary runs, the one with the learning libraries several GiB alone, and images are kept 30 days. */
+/**
+ * Free space for Docker images. A canary needs two versions of each, the machine learning image alone is several GiB,
+ * and images are kept for 30 days.
+ */
 export const IMAGE_DISK = Size.gibibytes(20);
-/** Postgres with its write-ahead log, MinIO, and a snapshot import, which needs the data twice for a while. `maxSlotWal` comes on top. */
+/**
+ * Free space for the data volumes: Postgres with its WAL, MinIO, and a snapshot import, which temporarily doubles the
+ * data. `maxSlotWal` is added to this.
+ */
 export const VOLUME_DISK = Size.gibibytes(20);
 /**
- * The first base backup of as much, and weeks of what changes: restic compresses, and each base backup adds only its changed pages.
- * Twice `maxSlotWal` comes on top: a receiver that catches up writes that much to the stream's folder, and a run stores it.
+ * Free space for backups: the first base backup of the data volumes, and weeks of changes. restic compresses, and each
+ * base backup adds only its changed pages.
+ * Twice `maxSlotWal` is added to this: a receiver that catches up writes that much to the stream's folder, and a backup
+ * run stores it again.
  */
 export const BACKUP_DISK = Size.gibibytes(32);
-/** Free inodes: a full table looks like a full disk that has space. */
+/** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */
 export const FREE_INODES = 0.1;
 
-/** First engine that knows cgroup v2, which current distributions boot with. */
+/** First Docker version that supports cgroup v2, the default in current distributions. */
 export const MIN_DOCKER = "20.10.0";
-/** First Vault whose JWT login takes a JSON pointer as user claim (vault CHANGELOG 1.11.0), as workload identities need. */
+/**
+ * First Vault version whose JWT login accepts a JSON pointer as the user claim (Vault CHANGELOG 1.11.0), which workload
+ * identities need.
+ */
 export const MIN_VAULT = "1.11.0";
 /** First Consul with a DNS token and templated policies (consul CHANGELOG 1.17.0). */
 export const MIN_EXISTING_CONSUL = "1.17.0";
-/** Consul's upgrade guide goes two minor versions at a time: agents further behind their servers are beyond what is tested together. */
+/**
+ * Maximum number of minor versions by which agents may trail their servers. Consul's upgrade guide moves two at a time;
+ * a larger gap is untested.
+ */
 export const MAX_CONSUL_MINORS_BEHIND = 2;
 
-/** A first deploy waits up to 15 min for the witness and several for each node; a token that ends meanwhile leaves it half done. */
+/**
+ * Minimum remaining lifetime of a deploy token. A first deploy waits up to 15 min for the witness and several per node,
+ * and an expired token would leave it incomplete.
+ */
 export const MIN_TOKEN_LIFE = Duration.hours(1);
-/** A laptop's key is renewed at each login to the tailnet; it must outlast the migration. */
+/**
+ * Minimum remaining lifetime of a personal device's tailnet key, such as a laptop's. It is renewed at each login, and
+ * must outlast the migration.
+ */
 export const MIN_USER_KEY_LIFE = Duration.days(30);
-/** An authority that ends sooner would end the cluster's connections before anybody plans for it. */
+/**
+ * Minimum remaining lifetime of a CA certificate, so that there is time to plan a rotation before the cluster's
+ * connections fail.
+ */
 export const MIN_AUTHORITY_LIFE = Duration.days(30);

@@ -1,6 +1,9 @@
-/** Versions as numbers. */
+/** Compares version strings numerically. */
 
-/** Negative when `a` is older than `b`; pre-release suffixes are not looked at. */
+/**
+ * Returns a negative number if `a` is older than `b`, a positive one if newer, and 0 if equal. Ignores pre-release
+ * suffixes.
+ */
 export function compareVersions(a: string, b: string): number {
   const [left, right] = [a, b].map((text) => (text.match(/\d+/g) ?? []).slice(0, 3).map(Number));
   for (let i = 0; i < 3; i++) {
@@ -10,7 +13,7 @@ export function compareVersions(a: string, b: string): number {
   return 0;
 }
 
-/** "1.21" of "1.21.4". */
+/** Returns a version's major and minor part: "1.21" for "1.21.4". */
 export function minorOf(version: string): string {
   return version.split(".").slice(0, 2).join(".");
 }

@@ -1,4 +1,4 @@
-/** What was told while it happened: by Prometheus' alerts, and by the guardian in its ledger. */
+/** Reads past alerts from Prometheus and from the guardian's ledger. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
 import { NomadVariables, type VariableItems } from "../../systems/nomad/variables";
@@ -7,12 +7,13 @@ import { queryRange } from "../../systems/prometheus";
 
 export interface AlertHistory {
   readonly events: readonly HistoryEvent[];
-  /** Who could not be asked, and why. */
+  /** The sources that could not be queried, each with its error. */
   readonly missing: readonly string[];
 }
 
-/** Prometheus gives 11,000 values of a line at most, and looks itself every 15 seconds. */
+/** Maximum number of points to request per series. Prometheus returns at most 11,000. */
 const MOST_VALUES = 10_000;
+/** Prometheus's own sampling interval, and so the smallest useful query step. */
 const LOOKS_EVERY_S = 15;
 
 export async function readAlertHistory(connection: Connection, since: number, now: number): Promise<AlertHistory> {
@@ -53,7 +54,7 @@ async function alerts({ env, urls }: Connection, since: number, now: number): Pr
   );
 }
 
-/** Times without a pause between them. */
+/** Merges sorted timestamps into intervals. A gap of more than two steps starts a new interval. */
 function spans(times: readonly number[], step: number): { from: number; to: number }[] {
   const found: { from: number; to: number }[] = [];
   for (const at of times) {
@@ -64,7 +65,10 @@ function spans(times: readonly number[], step: number): { from: number; to: numb
   return found;
 }
 
-/** Of a hundred verdicts a night those that changed something, or told of two workers or none. */
+/**
+ * Returns the guardian's ledger entries for rollbacks, kill switches, outages and worker count alerts. It skips routine
+ * verdicts, of which a night has about a hundred.
+ */
 async function ledger(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariables(connection.nomad("reader"));
   const first = `${GUARDIAN_LEDGER}/${new Date(since).toISOString().replace(/[-:.]/g, "")}`;

@@ -1,14 +1,17 @@
-/** Past events, from what Nomad still knows: nodes that were away, jobs without a running copy, and deploys. Pure. */
+/**
+ * Derives past events from Nomad's retained history: lost nodes, jobs without a running allocation, and deploys.
+ * Performs no I/O.
+ */
 import { formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
 import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
 import { groupBy } from "../../command/collections";
 
 export interface HistoryEvent {
-  /** Milliseconds since 1970. */
+  /** Start of the event, in epoch milliseconds. */
   readonly at: number;
-  /** Left out while the event lasts, and for an event without duration. */
+  /** End of the event. Absent if it is ongoing or has no duration. */
   readonly until?: number;
-  /** A node, a job, or some. */
+  /** The event's subject: a node, a job, or a comma-separated list of jobs. */
   readonly who: string;
   readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said" | "killed";
   /** The node that took over, why a deploy failed or a task was killed, or the text of a message. */
@@ -20,9 +23,9 @@ interface Span {
   readonly to: number;
 }
 
-/** A restart in place takes less, and users do not notice it. */
+/** Shortest gap to report. An in-place restart takes less, and users do not notice it. */
 const SHORTEST_MS = 1_000;
-/** One deploy brings several jobs. */
+/** Job deployments within this window are reported as one deploy. */
 const ONE_DEPLOY_MS = 120_000;
 
 export function listEvents(past: NomadHistory, since: number, now: number): HistoryEvent[] {
@@ -57,7 +60,7 @@ function lasting(who: string, what: HistoryEvent["what"], { from, to }: Span, no
 const awayOf = (events: readonly PastEvent[], now: number): Span[] =>
   between(events, /heartbeat missed/, /re-?registered/i, now);
 
-/** From each event that begins it to the next one that ends it. */
+/** Returns the intervals from each event that matches `begins` to the next that matches `ends`, or to `now`. */
 function between(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now: number): Span[] {
   const spans: Span[] = [];
   let from: number | undefined;
@@ -71,14 +74,17 @@ function between(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now
   return from === undefined ? spans : [...spans, { from, to: now }];
 }
 
-/** When a copy ran, by its longest task: the other tasks prepare it or clean up after it. */
+/**
+ * Returns the intervals in which an allocation ran, taken from its longest-running task. Other tasks only prepare or
+ * clean up.
+ */
 function ran({ tasks, status, changedAt }: PastAllocation, now: number): Span[] {
   const end = status === "running" ? now : changedAt;
   const each = tasks.map(({ startedAt, finishedAt, events }): Span[] => {
     if (startedAt === undefined) return [];
     const steps = events.filter(({ what }) => /^(Started|Terminated|Killed)$/.test(what));
     const spans: Span[] = [];
-    // Nomad keeps ten events: what came before them is known by the start alone.
+    // Nomad keeps only ten events per task. For the time before them, only the task's start time is known.
     let from: number | undefined = steps[0]?.what === "Started" ? undefined : startedAt;
     for (const { at, what } of steps) {
       if (what === "Started") from ??= at;
@@ -93,7 +99,7 @@ function ran({ tasks, status, changedAt }: PastAllocation, now: number): Span[] 
   return each.reduce((longest, spans) => (length(spans) > length(longest) ? spans : longest), []);
 }
 
-/** Leaves out the time in which the copy's node was away: no client reached the copy then. */
+/** Removes the time in which the allocation's node was down, because no client could reach the allocation then. */
 function reached(spans: readonly Span[], away: readonly Span[]): Span[] {
   return away.reduce<Span[]>(
     (left, gone) =>

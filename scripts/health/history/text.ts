@@ -1,13 +1,13 @@
-/** `gvfx status --since`: what happened, a line each. */
+/** Formats the output of `gvfx status --since`, one line per event. */
 import type { Environment } from "../../../environments/schema";
 import { formatTable } from "../../command/format";
 import { span } from "../status/report";
 import type { HistoryEvent } from "./events";
 
-/** What one reads at three in the morning. */
+/** Maximum number of events to print, so that the output is quick to read during an incident. */
 const LINES = 10;
 
-/** More than these are a number: --json names them. */
+/** Maximum number of jobs to name in a line. More are shown as a count, and --json lists them. */
 const MOST_JOBS = 3;
 
 export function historyText(

@@ -1,4 +1,7 @@
-/** `gvfx logs` and `gvfx exec`, for every environment. Nomad says where a job runs; SSH reaches the node, as for a deploy of foundation. */
+/**
+ * `gvfx logs` and `gvfx exec`. They locate a job through Nomad, and reach its node over SSH, as a foundation deploy
+ * does.
+ */
 import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
@@ -14,18 +17,18 @@ import { LOG_UNITS, lineCount } from "./options";
 import { chosen, jobNamed, runningTasks } from "./tasks";
 
 export interface InsideDependencies extends CommandIo {
-  /** @default whether standard input and output are a terminal */
+  /** Whether the session is interactive. @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
-  /** @default Nomad, by the environment's connection */
+  /** Creates the Nomad client. @default a client with the environment's reader token */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations" | "taskLog">;
-  /** Runs a shell script on a node, and gives each line of it. @default by SSH */
+  /** Runs a shell script on a node, passing each output line to `onLine`. @default over SSH */
   readonly script?: (
     node: SshTarget,
     text: string,
     onLine: (line: string) => void,
     signal: AbortSignal,
   ) => Promise<unknown>;
-  /** Runs a command on a node, attached to the operator's terminal. @default by SSH */
+  /** Runs a command on a node, attached to the operator's terminal. @default over SSH */
   readonly attach?: (node: SshTarget, command: readonly string[], terminal: boolean) => Promise<number>;
 }
 
@@ -115,8 +118,9 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
 }
 
 /**
- * A command that ends with the connection; one that waits for its next line would otherwise stay on the node.
- * Braces make the shell read all of it first: `cat` reads the same input as the script.
+ * Returns a script that kills `command` when the SSH connection closes. Otherwise a command that is waiting for new log
+ * lines would stay on the node. The braces make the shell read the whole script first, because `cat` shares its
+ * standard input.
  */
 export function whileConnected(command: readonly string[]): string {
   return `{ exec 3<&0
@@ -126,7 +130,7 @@ wait $it; status=$?; kill $watch; exit $status; }
 `;
 }
 
-/** @throws Error that says what there is */
+/** Resolves a name to an app node or a job. @throws Error listing the nodes if it is neither */
 function placeOf(env: Environment, name: string): { readonly node: string } | { readonly job: string } {
   if (env.nodes.some((node) => node.name === name)) return { node: name };
   const job = jobNamed(name);

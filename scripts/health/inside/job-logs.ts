@@ -1,10 +1,10 @@
-/** What a job's tasks wrote: its last failed allocation first, then what runs. */
+/** Prints a job's logs: first those of its last failed allocation, then those of its running tasks. */
 import type { NomadClient } from "../../systems/nomad/client";
 import { runningTasks } from "./tasks";
 
 export interface JobLogOptions {
   readonly follow: boolean;
-  /** Lines from the end. */
+  /** Number of most recent lines to print. */
   readonly tail: number;
 }
 
@@ -12,16 +12,16 @@ export interface JobLogSources<Node extends { readonly name: string }> {
   readonly client: Pick<NomadClient, "allocations" | "taskLog">;
   readonly nodes: readonly Node[];
   readonly write: (line: string) => void;
-  /** Runs a node's own docker, and gives each line of it. */
+  /** Runs docker on a node, passing each output line to `write`. */
   readonly docker: (node: Node, args: readonly string[], write: (line: string) => void) => Promise<unknown>;
-  /** Command that says why nothing runs. */
+  /** The command to suggest when the job has no allocation. */
   readonly status: string;
 }
 
-/** Bytes that a line of the app's logs has at most, by and large: the API of Nomad counts bytes. */
+/** Approximate maximum length of a log line. Converts a line count to the byte count that Nomad's API takes. */
 const BYTES_PER_LINE = 250;
 
-/** @throws Error when the job has written nothing that is still there */
+/** Prints the logs of a job's last failed allocation and running tasks. @throws Error if the job has no allocation */
 export async function jobLogs<Node extends { readonly name: string }>(
   job: string,
   { follow, tail }: JobLogOptions,
@@ -30,7 +30,7 @@ export async function jobLogs<Node extends { readonly name: string }>(
   const allocations = await client.allocations();
   const tasks = runningTasks(allocations, nodes, job);
   const running = new Set(tasks.map(({ allocation }) => allocation));
-  // What failed last is what people look for, and it has no container any more.
+  // The last failure is usually the most relevant. Its container no longer exists, so its log comes from Nomad.
   const ended = allocations
     .filter(({ jobId, id }) => jobId === job && !running.has(id))
     .sort((a, b) => b.createdAt - a.createdAt);

@@ -1,4 +1,4 @@
-/** `gvfx open`: where an environment's pages and APIs are, and what each is opened with. */
+/** `gvfx open`: prints the URLs of an environment's pages and APIs, and the token that each needs. */
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";

@@ -1,10 +1,10 @@
-/** Options of the commands that look inside. */
+/** Command-line options of the log commands. */
 import { InvalidArgumentError } from "commander";
 
-/** Units of a node that have a log of their own. */
+/** The systemd units whose logs can be read on a node. */
 export const LOG_UNITS = ["nomad", "consul", "docker", "ssh"] as const;
 
-/** @throws InvalidArgumentError, which Commander shows with the option's name */
+/** Parses a line count option. @throws InvalidArgumentError, which Commander prints with the option's name */
 export function lineCount(text: string): number {
   if (!/^\d+$/.test(text)) throw new InvalidArgumentError("must be a number of lines.");
   return Number(text);

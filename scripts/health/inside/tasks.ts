@@ -1,4 +1,4 @@
-/** Where a job's tasks run: containers of the engine inside a node. */
+/** Locates a job's running tasks: their nodes and Docker containers. */
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { NomadAllocation } from "../../systems/nomad/client";
 
@@ -12,11 +12,11 @@ export interface RunningTask<Node extends Named = Named> {
   readonly task: string;
   readonly allocation: string;
   readonly node: Node;
-  /** Name of the container in the node's own engine, as Nomad's Docker driver gives it. */
+  /** The container name that Nomad's Docker driver assigns on the node. */
   readonly container: string;
 }
 
-/** Tasks that run now, of one job or of all; by job, node and task. */
+/** Returns the running tasks of one job or of all jobs, sorted by job, node and task. */
 export function runningTasks<Node extends Named>(
   allocations: readonly NomadAllocation[],
   nodes: readonly Node[],
@@ -46,12 +46,12 @@ function key({ job, node, task, allocation }: RunningTask): string {
   return [job, node.name, task, allocation].join(" ");
 }
 
-/** The job that a person means by "gvfx-api" or "api"; undefined when it is none. */
+/** Resolves a full or short job name, such as "gvfx-api" or "api". Returns undefined for an unknown name. */
 export function jobNamed(name: string): JobName | undefined {
   return Object.values(JOBS).find((job) => job === name || job === `gvfx-${name}`);
 }
 
-/** The task that a person means: the first that fits. @throws Error that says which there are */
+/** Returns the first task that matches the --node and --task options. @throws Error listing the valid choices */
 export function chosen<Task extends { readonly node: { readonly name: string }; readonly task: string }>(
   tasks: readonly Task[],
   { node, task }: { readonly node?: string; readonly task?: string },

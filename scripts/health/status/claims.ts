@@ -1,4 +1,4 @@
-/** Claims as `status` reads, judges and prints them. */
+/** Reads, evaluates and formats the claims of operator commands for `gvfx status`. */
 import { openClaims } from "../../procedure/open-claims";
 import { formatClaim, type ClaimStatus } from "../../procedure/claims";
 import type { Connection, CommandHints } from "../../systems/connection";

@@ -1,4 +1,4 @@
-/** `gvfx status`: is all well, and if not, what helps? For every environment. */
+/** `gvfx status`: reports an environment's health, with a fix for each problem. */
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
@@ -20,18 +20,18 @@ import { platformStatus, type PlatformStatus } from "./status";
 import { alarmText, clusterText, jobsText, momentsText, recoveryText, verdictText } from "./text";
 import { haltText } from "./trading";
 
-/** Between two looks of `--watch`: a look takes one to two seconds. */
+/** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
 const AGAIN_AFTER = Duration.seconds(5);
 const CLEAR = "\u001b[H\u001b[2J";
 
 export interface StatusDependencies extends CommandIo {
-  /** Whether each look takes the place of the one before. @default at a terminal */
+  /** Whether `--watch` clears the terminal before each refresh. @default true on a terminal */
   readonly terminal?: boolean;
-  /** @default by the environment's connection */
+  /** Collects the current status. @default queries the real environment */
   readonly look?: (connection: Connection) => Promise<PlatformStatus>;
-  /** @default by the environment's connection */
+  /** Reads Nomad's history for `--since`. @default queries the real environment */
   readonly past?: (connection: Connection) => Promise<NomadHistory>;
-  /** @default by the environment's connection */
+  /** Reads the alert history for `--since`. @default readAlertHistory */
   readonly told?: typeof readAlertHistory;
 }
 

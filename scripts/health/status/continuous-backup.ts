@@ -1,4 +1,4 @@
-/** The continuous backup in `gvfx status`: the recoverable range, the lag, and what is wrong with them. */
+/** Evaluates the continuous backup for `gvfx status`: its recoverable range, lag and problems. */
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
 import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from "../../../contracts/backup-stream";
 import { JOBS } from "../../../contracts/services";
@@ -9,7 +9,10 @@ import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { span, type PlatformSeen, type Problem } from "./report";
 
-/** Leaves room for a leader election in Nomad, and for this machine's clock. */
+/**
+ * Age at which the backup stream's report is stale. Allows for a Nomad leader election and for this machine's clock
+ * skew.
+ */
 const STALE_AFTER = Duration.seconds(6 * STREAM_REPORT_SECONDS);
 
 export interface BackupReports {
@@ -20,9 +23,9 @@ export interface BackupReports {
 }
 
 export interface ContinuousBackup {
-  /** starting: a new stream that has no base backup yet, and still has time for it. */
+  /** `starting` means a new stream whose first base backup is not overdue yet. */
   readonly state: "streaming" | "starting" | "unhealthy";
-  /** The newest one; `data backups` lists all. Absent until the current stream has a base backup. */
+  /** The newest recoverable range; `data backups` lists all. Absent until the current stream has a base backup. */
   readonly range?: { readonly from: Date; readonly until: Date };
   /** Age of the newest recovery point; absent when there is none. */
   readonly lagSeconds?: number;
@@ -38,14 +41,14 @@ export async function readBackupReports(nomad: NomadClient): Promise<BackupRepor
   return { runs, stream, deployedAt: stream.stream ? undefined : await nomad.createdAt(JOBS.backupStream) };
 }
 
-/** NaN for a missing or invalid time, so that no comparison with it passes. */
+/** Parses a timestamp. Returns NaN if it is missing or invalid, so that every comparison with it is false. */
 const parseTime = (text: string | undefined): number => Date.parse(text ?? "");
 
-/** The receiver names a stream by the time at which it began. */
+/** Returns a WAL stream's start time, which the receiver encodes in the stream's id. */
 const beganAt = (id: string): number =>
   parseTime(id.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$|.*/, "$1-$2-$3T$4:$5:$6Z"));
 
-/** Pure. */
+/** Derives the continuous backup's state, range, lag and problem from its jobs' reports. Performs no I/O. */
 export function assessContinuousBackup(
   env: Environment,
   { runs, stream, deployedAt }: BackupReports,
@@ -56,7 +59,7 @@ export function assessContinuousBackup(
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
   const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
-  // The mark has moved on since a fresh report, so only its age at that time says something.
+  // The stream has advanced since a fresh report was written, so measure its lag at the time of the report.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
   const age = +now - (stream.stream ? beganAt(stream.stream) : (deployedAt?.getTime() ?? NaN));
@@ -66,7 +69,7 @@ export function assessContinuousBackup(
     const why = stream.problem ? ` (${stream.problem})` : "";
     if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
     if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
-    // The report keeps the newest break for good, also after a later range has begun.
+    // The report keeps the latest WAL break indefinitely, even after a new recoverable range has begun.
     if (!stream.base && stream.brokenAt && !(parseTime(stream.brokenAt) < from))
       return [
         `the WAL chain broke at ${stream.brokenAt} (${stream.broken}), and there is no new base backup yet`,
@@ -97,7 +100,7 @@ export function assessContinuousBackup(
   };
 }
 
-/** Rows of a table. */
+/** Formats the continuous backup's state as rows of the status table. */
 export function continuousBackupRows({ state, range, lagSeconds, singleNode }: ContinuousBackup): string[][] {
   const withoutRange =
     state === "starting"

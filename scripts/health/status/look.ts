@@ -1,4 +1,7 @@
-/** Asks Consul, Vault, Nomad, the gateways and the worker at once how they are. What does not answer is part of the answer. */
+/**
+ * Queries the health of Consul, Vault, Nomad, the gateways and the worker concurrently. A failed query is recorded in
+ * the result instead of thrown.
+ */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { MissingCredential } from "../../systems/credentials";
@@ -11,18 +14,18 @@ import { readLease, type SeeUnleased } from "../../worker/read-lease";
 import type { LeaseSources } from "../../worker/sources";
 import type { JobSeen, PlatformSeen, Seen } from "./report";
 
-/** The gateway itself waits 5 s for a server that is free. */
+/** Timeout for a request through a gateway, which itself waits 5 s for a free backend. */
 const GATEWAY_ANSWERS = Duration.seconds(6);
 
-/** Who is asked. Each may throw: {@link MissingCredential} for want of a credential. */
+/** The clients to query. Each factory may throw {@link MissingCredential}. */
 export interface PlatformSources {
   readonly nomad: () => NomadClient;
-  /** Each of them may answer. */
+  /** Returns clients for the Consul servers, any one of which can provide the status. */
   readonly consul: () => readonly ConsulClient[];
   /** Absent in an environment without Vault. */
   readonly vault?: () => VaultClient;
   readonly lease: () => LeaseSources;
-  /** Workers without the lease. */
+  /** Detects workers that run without the lease. */
   readonly unleased: SeeUnleased;
   /** The API's address through each node's gateway, or why there is none. */
   readonly gateways: readonly ({ readonly node: string } & ({ readonly url: string } | { readonly problem: string }))[];
@@ -79,7 +82,7 @@ async function nomadState(client: NomadClient, expected: readonly string[]): Pro
   return { servers, nodes, jobs };
 }
 
-/** From the first server that answers with a leader; otherwise from the last that answered. */
+/** Returns Consul's state from the first server that reports a leader, or else from the last one that responded. */
 async function consulSeen(servers: PlatformSources["consul"]): Promise<PlatformSeen["consul"]> {
   const doors = await seen(async () => servers());
   if ("error" in doors) return doors;

@@ -1,4 +1,4 @@
-/** What gets older on a platform, and what ends one day. */
+/** Collects the age of backups and feeds, and the expiry dates of certificates. */
 import { X509Certificate } from "node:crypto";
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
 import { allPairs, mayBeEmpty } from "../../../contracts/markets";
@@ -13,7 +13,7 @@ import { MIN_AUTHORITY_LIFE } from "../doctor/thresholds";
 import type { CommandHints } from "../../systems/connection";
 import type { Age, End } from "./report";
 
-/** The moment that a restore of the newest backup brings back. */
+/** Returns the age of the newest backup's recovery point. */
 export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<Age> {
   const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
   const { lateAfter } = env.dataPlane.backup;
@@ -27,7 +27,10 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
   };
 }
 
-/** Of the first pair that surely has rows: all pairs come by one worker, and `smoke` looks at each. */
+/**
+ * Returns each live feed's age for the first pair that must have rows. One worker ingests all pairs, and `smoke` checks
+ * each.
+ */
 export async function feedAges(env: Environment, data: MarketData, help: CommandHints): Promise<Age[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
@@ -46,7 +49,11 @@ export async function feedAges(env: Environment, data: MarketData, help: Command
   );
 }
 
-/** @param servers Nomad's API on each node @param authority PEM of those that Nomad's certificates are of */
+/**
+ * Returns the expiry dates of the Nomad server certificates, and of the Nomad and Consul CAs.
+ * @param servers Nomad's API on each node
+ * @param authority Nomad's CA certificates, in PEM
+ */
 export async function certificateEnds(
   env: Environment,
   servers: readonly { readonly node: string; readonly url: string }[],
@@ -55,7 +62,7 @@ export async function certificateEnds(
   const gvfx = gvfxFor(env.name);
   const { fallback } = env.lease;
   const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
-  // The caller reports those that are missing from the result.
+  // Unreadable certificates are omitted here, and the caller reports them.
   const certificates = await Promise.allSettled(servers.map(({ url }) => readCertificateExpiry(url)));
   return [
     ...certificates.flatMap((end, n) =>
@@ -72,7 +79,7 @@ export const certificateName = (node: string): string => `Nomad's certificate on
 
 const ending = (what: string, at: Date, help: string): End => ({ what, at, renewWithin: MIN_AUTHORITY_LIFE, help });
 
-/** While it is rotated there are several: the last to end counts. */
+/** Returns the latest expiry in a CA bundle, which holds several certificates during a rotation. */
 function authorityEnd(what: string, pem: string, help: string): End[] {
   const ends = (pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []).map((one) =>
     Date.parse(new X509Certificate(one).validTo),

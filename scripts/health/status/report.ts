@@ -1,4 +1,4 @@
-/** A platform's status as data, and its problems. Pure: takes what was seen, and returns lines for people. */
+/** Types for a platform's observed state, and pure functions that derive its problems. */
 import type { CommandHints } from "../../systems/connection";
 import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
@@ -6,18 +6,18 @@ import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../sy
 import type { LeaseStatus } from "../../worker/assess";
 import { alarmOf } from "../../worker/text";
 
-/** Something that could be asked, or why it could not. */
+/** A query's value, or the reason why it is unavailable. */
 export type Seen<T> =
   | { readonly value: T }
   | {
       readonly error: string;
-      /** It was not asked because a credential is missing, so nothing is known about it. */
+      /** Set if the query was skipped because a credential is missing. */
       readonly unasked?: true;
     };
 
 export interface JobSeen {
   readonly id: string;
-  /** Undefined when Nomad does not know it. */
+  /** Undefined if the job is not registered in Nomad. */
   readonly job: NomadJob | undefined;
   readonly allocations: readonly NomadAllocation[];
 }
@@ -30,27 +30,30 @@ export interface PlatformSeen {
   }>;
   readonly consul: Seen<{
     readonly leader: string;
-    /** Undefined when the token may not see them. */
+    /** Undefined if the token may not list Consul's servers. */
     readonly servers: readonly { readonly name: string; readonly healthy: boolean }[] | undefined;
     readonly failingAllocations: ReadonlySet<string>;
   }>;
   /** Absent in an environment without Vault. */
   readonly vault?: Seen<{ readonly initialized: boolean; readonly sealed: boolean }>;
-  /** The API through each node's gateway: what a client gets, which may differ from what Nomad and Consul say. */
+  /**
+   * The API's health through each node's gateway, as a client sees it. This may differ from what Nomad and Consul
+   * report.
+   */
   readonly gateways: readonly { readonly node: string; readonly problem: string | undefined }[];
-  /** Who may run the worker, and who does. */
+  /** Which side may run the worker, and which one does. */
   readonly lease: Seen<LeaseStatus>;
-  /** The servers, clients and jobs that there should be. */
+  /** The servers, clients and jobs that the environment should have. */
   readonly expected: {
     readonly namespace: string;
     readonly nomadServers: number;
     readonly nodes: readonly string[];
-    /** The cluster was adopted, so it may have clients besides `nodes`. @default false */
+    /** Whether the cluster was adopted, and so may have clients besides `nodes`. @default false */
     readonly otherClients?: boolean;
     readonly consulServers: number;
-    /** Names of the jobs that the environment asks for. */
+    /** Names of the jobs that the environment defines. */
     readonly jobs: readonly string[];
-    /** Jobs whose copies are all on one node on purpose. @default none */
+    /** Jobs whose replicas are deliberately all on one node. @default none */
     readonly together?: readonly string[];
   };
 }
@@ -64,7 +67,7 @@ export interface AllocationStatus {
   readonly id: string;
   readonly node: string;
   readonly running: boolean;
-  /** Running, and no check in Consul says otherwise. */
+  /** Whether the allocation is running and has no failing Consul health check. */
   readonly healthy: boolean;
   readonly restarts: number;
   readonly why: string;
@@ -77,9 +80,9 @@ export interface JobStatus {
   readonly running: number;
   readonly healthy: number;
   readonly allocations: readonly AllocationStatus[];
-  /** What is not well; undefined when all is. */
+  /** Describes why the job is unhealthy; undefined if it is healthy. */
   readonly problem: string | undefined;
-  /** Nodes on which the newest allocation of a system job has failed: Nomad does not place it again by itself. */
+  /** Nodes on which a system job's newest allocation has failed. Nomad does not reschedule it automatically. */
   readonly dead: readonly string[];
 }
 
@@ -93,7 +96,7 @@ export function jobsOf({ nomad, consul, expected }: PlatformSeen): JobStatus[] {
   );
 }
 
-/** What is not well, each with the command that helps. */
+/** Returns the platform's problems, each with a command that helps to fix it. */
 export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[], help: CommandHints): Problem[] {
   return [
     ...consulProblems(seen, help),
@@ -113,13 +116,15 @@ export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[],
   ];
 }
 
-/** One deploy makes all of them. */
+/** Reports all undeployed jobs as one problem, because one deploy creates them all. */
 function missingJobs(jobs: readonly JobStatus[], { deploy }: CommandHints): Problem[] {
   const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
 
-/** After a lost node all copies of a service are on the other one, until the guardian spreads them again. */
+/**
+ * Reports services whose replicas are all on one node, as happens after a node loss until the guardian rebalances them.
+ */
 function together(
   { nomad, expected }: PlatformSeen,
   jobs: readonly JobStatus[],
@@ -141,8 +146,9 @@ function together(
 }
 
 /**
- * The guardian evaluates jobs by itself; this helps when it does not run, or is refused.
- * A node that is not well is a problem of its own, and gets its allocation when it is back.
+ * Returns the suggested fix for an unhealthy job. If a healthy node lacks its allocation, that is a job evaluation, in
+ * case the guardian is down or its own was denied. An unhealthy node is reported separately, and gets its allocation
+ * when it recovers.
  */
 function jobHelp(
   { id, kind, dead, allocations }: JobStatus,
@@ -152,19 +158,22 @@ function jobHelp(
   const takesWork = (name: string) =>
     "value" in nomad &&
     nomad.value.nodes.some((node) => node.name === name && node.status === "ready" && node.eligible && !node.draining);
-  // The backup stream has one node, which may be the one that is down.
+  // The backup stream runs on only one node, which may be the one that is down.
   const isMissingOn = (name: string): boolean =>
     id === JOBS.backupStream
       ? allocations.length === 0 && expected.nodes.every(takesWork)
       : !allocations.some(({ node }) => node === name);
-  // Nomad forgets a failed allocation after a time: then there is none on the node.
+  // Nomad eventually garbage-collects a failed allocation, which leaves none on the node.
   const lacks = ({ name }: NomadNode): boolean => dead.includes(name) || (kind === "system" && isMissingOn(name));
   return "value" in nomad && nomad.value.nodes.some((node) => takesWork(node.name) && lacks(node))
     ? help.evaluation(id)
     : help.job(id);
 }
 
-/** A system job wants one allocation on each of its `nodes`; a periodic or batch job is well while Nomad has it. */
+/**
+ * Evaluates one job's health. A system job needs one allocation on each of `nodes` nodes. A periodic or batch job is
+ * healthy if it is registered and not stopped.
+ */
 export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySet<string>, nodes: number): JobStatus {
   const none = { id, desired: 0, running: 0, healthy: 0, allocations: [], dead: [] };
   if (!job) return { ...none, kind: "", problem: NOT_DEPLOYED };
@@ -178,7 +187,7 @@ export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySe
   const desired = job.groups.reduce((sum, { count }) => sum + (job.type === "system" ? nodes : count), 0);
   const running = wanted.filter((it) => it.running).length;
   const healthy = wanted.filter((it) => it.healthy).length;
-  // More copies than wanted mean a deploy under way, with its canaries.
+  // More allocations than desired indicate a deployment with canaries in progress.
   const why = wanted.find((it) => !it.healthy)?.why ?? "not placed on any node; see: nomad job status";
   const problem =
     healthy < desired
@@ -198,7 +207,10 @@ export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySe
   };
 }
 
-/** A system job's allocation that failed and was replaced still says that it should run. */
+/**
+ * Keeps only the newest allocation per node and group, because a system job's replaced allocation still has the desired
+ * status "run".
+ */
 function newestOfNodes(allocations: readonly NomadAllocation[]): NomadAllocation[] {
   return allocations.filter(
     (it) =>
@@ -228,7 +240,7 @@ function allocationStatus(allocation: NomadAllocation, failing: ReadonlySet<stri
   };
 }
 
-/** Why something did not answer; nothing where it was not asked. */
+/** Reports a failed query as a problem, unless it was skipped for a missing credential. */
 function silent(name: string, seen: { readonly error: string; readonly unasked?: true }, help: string): Problem[] {
   return seen.unasked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
@@ -266,7 +278,7 @@ function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): P
   const alive = servers.filter((server) => server.alive);
   const wanted = nodes.filter(({ name }) => expected.nodes.includes(name));
   const down = wanted.filter(({ status, eligible, draining }) => status !== "ready" || !eligible || draining);
-  // A client that is down is a leftover, which Nomad forgets after a day.
+  // An unexpected client that is down is ignored: Nomad garbage-collects it after a day.
   const unwanted = nodes.filter(
     ({ name, status }) => !expected.otherClients && !expected.nodes.includes(name) && status === "ready",
   );
@@ -306,7 +318,7 @@ function gatewayProblems({ gateways }: PlatformSeen, help: CommandHints): Proble
 }
 
 function leaseProblems({ consul, lease }: PlatformSeen, help: CommandHints): Problem[] {
-  // Said above already.
+  // A Consul outage is already reported as a problem of its own.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return silent("the worker's lease", lease, help.lease);
   const { owner, well, verdict, mayRun, runs, next } = lease.value;
@@ -320,7 +332,7 @@ function leaseProblems({ consul, lease }: PlatformSeen, help: CommandHints): Pro
   ];
 }
 
-/** Gaps in the evidence that exactly one worker runs. */
+/** Lists the reasons why it could not be verified that exactly one worker runs. */
 export function uncheckedWorkers({ lease }: Pick<PlatformSeen, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
@@ -332,22 +344,22 @@ export function uncheckedWorkers({ lease }: Pick<PlatformSeen, "lease">): string
   ];
 }
 
-/** Something that gets older: a feed's newest row, the newest backup. */
+/** The age of something that must stay fresh, such as a feed's newest row or the newest backup. */
 export interface Age {
   readonly what: string;
-  /** Undefined when there is none. */
+  /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
-  /** Until then it is no problem that there is none: its job is new, and has not failed. */
+  /** Deadline for the first item, if its job is new and has not failed. Until then, having none is not a problem. */
   readonly firstDue?: Date;
   readonly atMost: Duration;
   readonly help: string;
 }
 
-/** Something that ends one day. */
+/** The expiry of something that must be renewed, such as a certificate. */
 export interface End {
   readonly what: string;
   readonly at: Date;
-  /** What is left when it is time to renew it. */
+  /** Remaining lifetime at which renewal is due. */
   readonly renewWithin: Duration;
   readonly help: string;
 }
@@ -377,7 +389,7 @@ const UNITS = [
   ["s", 1_000],
 ] as const;
 
-/** In the largest unit of which there are two: "47 h", "3 d". */
+/** Formats a duration in the largest unit that yields at least two: "47 h", "3 d". */
 export function span(milliseconds: number): string {
   const [unit, length] = UNITS.find(([, each]) => milliseconds >= 2 * each) ?? UNITS[UNITS.length - 1];
   return `${Math.floor(milliseconds / length)} ${unit}`;

@@ -9,7 +9,7 @@ import { unleasedWorkers } from "../../systems/legacy/connect";
 import { leaseAccess, leaseCommands } from "../../worker/lease-access";
 import type { PlatformSources } from "./look";
 
-/** For a tailnet: a healthy service answers sooner, and the operator waits for the slowest one. */
+/** Request timeouts. A healthy service on a tailnet responds sooner, and the operator waits for the slowest one. */
 const BOUNDS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
 
 export function platformSources(connection: Connection): PlatformSources {

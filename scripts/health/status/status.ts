@@ -1,4 +1,4 @@
-/** All that `gvfx status` says of an environment. */
+/** Collects everything that `gvfx status` reports about an environment. */
 import { ProblemError } from "../../../contracts/problem";
 import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
@@ -41,7 +41,10 @@ export interface PlatformStatus extends PlatformSeen {
   readonly continuousBackup: Seen<ContinuousBackup>;
   /** A missing or stale kit is a warning, not a problem: the platform runs without one. */
   readonly kit: KitStatus;
-  /** Absent if Consul has no halt. A complete halt is no problem: the operator ordered it. */
+  /**
+   * The trading halt's state; absent if Consul records no halt. A complete halt is not a problem, because the operator
+   * ordered it.
+   */
   readonly trading?: TradingState;
   readonly problems: readonly Problem[];
   /** What could not be checked, and why. */
@@ -50,7 +53,7 @@ export interface PlatformStatus extends PlatformSeen {
   readonly vaultName?: string;
 }
 
-/** @throws Error when a variable names a file that cannot be read */
+/** Collects an environment's status. @throws Error when an environment variable names an unreadable file */
 export async function platformStatus(connection: Connection): Promise<PlatformStatus> {
   const { env } = connection;
   const help = commandHints(env);
@@ -78,14 +81,20 @@ export async function platformStatus(connection: Connection): Promise<PlatformSt
   });
 }
 
-/** Only while Nomad's worker runs: before that its Convex gets no rows, and that is well. */
+/**
+ * Returns the feeds' ages, but only while Nomad's worker holds the lease. Before that, its Convex is expected to
+ * receive no rows.
+ */
 async function feedsOf(connection: Connection, { lease }: PlatformSeen, help: CommandHints): Promise<Age[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
   await requireAdminKey(connection);
   return feedAges(connection.env, backfillAccess(connection, "nomad").data, help);
 }
 
-/** The reader's token may read no secret. That leaves the feeds unchecked, and is no fault of the platform. */
+/**
+ * Verifies that Convex's admin key is readable. The reader token may not read secrets, which leaves the feeds unchecked
+ * instead of reporting a problem.
+ */
 async function requireAdminKey(connection: Connection): Promise<void> {
   connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");
   try {
@@ -96,7 +105,7 @@ async function requireAdminKey(connection: Connection): Promise<void> {
   }
 }
 
-/** Nomad's API on each node. */
+/** Returns the URL of Nomad's API on each app node. */
 function nomadServers({ env, urls }: Connection): { readonly node: string; readonly url: string }[] {
   return env.nodes.map(({ name, tailnetAddress: address }) => {
     const [url] = urls("its Nomad", [{ name, address, port: CLUSTER_PORTS.nomadHttp }]);
@@ -116,7 +125,7 @@ interface Moments extends ClaimsSeen {
   readonly ends: Seen<readonly End[]>;
 }
 
-/** Pure. */
+/** Combines the query results into a status with its problems and unchecked items. Performs no I/O. */
 export function assembled(
   environment: string,
   platform: PlatformSeen,
@@ -129,7 +138,7 @@ export function assembled(
   const ages = [...known(backup), ...known(feeds)];
   const failed = (what: string, of: Seen<unknown>, command: string): Problem[] =>
     "error" in of && !of.unasked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
-  // What Nomad does not answer is said once.
+  // If Nomad is unreachable, report that once instead of for every query that depends on it.
   const nomadAnswers = "value" in platform.nomad;
   const parts: readonly Seen<unknown>[] = [
     platform.nomad,

@@ -1,4 +1,4 @@
-/** A platform's status for people. */
+/** Formats a platform's status for the terminal. */
 import { formatTable, pluralize } from "../../command/format";
 import type { KitStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
@@ -114,7 +114,7 @@ export function momentsText(ages: readonly Age[], ends: readonly End[], now: Dat
   return lines.length === 0 ? [] : ["", "Freshness and expiry", ...formatTable(lines)];
 }
 
-/** Before anything else: two workers, or none. */
+/** Returns the alarm line that heads the output when two workers run, or none does. */
 export function alarmText({ lease }: Pick<PlatformSeen, "lease">): string[] {
   const alarm = "value" in lease && alarmOf(lease.value);
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
@@ -129,7 +129,7 @@ export function verdictText(problems: readonly Problem[]): string[] {
       ];
 }
 
-/** Owner, holder and phase in one line. */
+/** Formats the worker's owner, lease holder and phase as one line. */
 function workerLine(status: LeaseStatus): string {
   const { owner, holder, verdict, seen } = status;
   const { workers } = seen;

@@ -1,4 +1,4 @@
-/** A trading halt as `status` judges and prints it. */
+/** Evaluates and formats a trading halt for `gvfx status`. */
 import { judgeTrading, type TradingState } from "../../trading/state";
 import { formatHeadline, listMissingLayers } from "../../trading/text";
 import type { Problem } from "./report";

@@ -1,4 +1,4 @@
-/** What adopting the existing Nomad cluster would do, and what blocks it. */
+/** Checks what adopting the existing Nomad cluster would change, and whether anything blocks it. */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { formatAdoptionPlan, planAdoption, type AdoptionPlan } from "../../../deploy/adopt/plan";

@@ -1,4 +1,7 @@
-/** Whether the off-site bucket exists and is writable. The requests come from the backup node, with presigned URLs instead of the key. */
+/**
+ * Checks that the off-site bucket exists and is writable. The backup node sends the requests, using presigned URLs so
+ * that it never receives the secret key.
+ */
 import { createHash, randomUUID } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { parseS3Repository } from "../../../../contracts/s3-repository";
@@ -24,10 +27,10 @@ const TITLE = "off-site bucket";
 const KEY_FIELDS = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] as const;
 const URL_LIFETIME_S = 120;
 const BODY = "gvfx doctor";
-/** restic needs all three. */
+/** The three HTTP methods that restic needs, each with its verb for messages. */
 const ACTIONS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
 
-/** The check once the key can be read; until then, the reason why it is left out. */
+/** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
 export async function planBucketCheck(connection: Connection): Promise<{ checks: Check[]; skipped: NotChecked[] }> {
   const { env } = connection;
   const { s3 } = env.dataPlane.backup;
@@ -58,14 +61,17 @@ export async function planBucketCheck(connection: Connection): Promise<{ checks:
   return { checks: [{ id: "backup.bucket", target: "Backup", title: TITLE, needs, run }], skipped: [] };
 }
 
-/** Lists the repository's folder, writes a small object there and deletes it. @param onNode runs a shell script */
+/**
+ * Lists the repository's folder, writes a small object there and deletes it.
+ * @param onNode runs a shell script on the backup node
+ */
 export async function checkBucket(
   { repository, region }: S3Settings,
   key: S3Key,
   onNode: (script: string) => Promise<readonly string[]>,
 ): Promise<Outcome> {
   const { endpoint, bucket, prefix } = parseS3Repository(repository);
-  // restic's client does this too: the global endpoint only redirects for a bucket in another region.
+  // Use AWS's regional endpoint, as restic does: the global one only redirects for a bucket in another region.
   const base = `${endpoint.replace("//s3.amazonaws.com", `//s3.${region}.amazonaws.com`)}/${bucket}`;
   const folder = prefix && `${prefix}/`;
   const object = `${base}/${folder}gvfx-doctor-${randomUUID()}`;
@@ -116,7 +122,7 @@ export async function checkBucket(
   );
 }
 
-/** Prints the method, the status, and S3's error code or curl's error. The URL reaches curl on standard input, where no other user sees it. */
+/** Defines the shell function `send`, which prints a request's method, status, and S3 error code or curl error. */
 const SEND = String.raw`send() { # METHOD URL [CURL OPTION...]
   method=$1 url=$2
   shift 2

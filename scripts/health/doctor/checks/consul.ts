@@ -71,7 +71,10 @@ export function consulChecks(env: Environment): Check[] {
   ];
 }
 
-/** `nomad setup consul` creates one of the same name. */
+/**
+ * Checks that the auth method's name is free or belongs to the platform. `nomad setup consul` creates one of the same
+ * name.
+ */
 async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
   const name = consulAuthMethod(env.nomad.namespace);
   const methods = await consul.authMethods();
@@ -85,7 +88,10 @@ async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
       );
 }
 
-/** A server that was removed returns without a vote at first. Losing another node then stops Consul, and with it the worker. */
+/**
+ * Checks that autopilot keeps a stopped server. A removed server rejoins without a vote at first, so losing another
+ * node then stops Consul, and with it the worker.
+ */
 async function autopilot({ consul, env }: DoctorContext): Promise<Outcome> {
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
@@ -212,7 +218,7 @@ export function serversOutcome({ consul }: Pick<Environment, "consul">, servers:
   return pass(servers.map((server) => `${server.name} ${server.address}`).join(", "));
 }
 
-/** The agents that foundation installs against the servers that are there. */
+/** Checks that the agent version that foundation installs is compatible with the existing servers. */
 export function versionsOutcome(agents: string, servers: readonly ConsulServer[]): Outcome {
   const seen = listVersions(servers);
   if (servers.length === 0)

@@ -1,4 +1,4 @@
-/** Which devices of the tailnet the platform stands on, and whether each is as it must be. */
+/** Lists the tailnet devices that the platform depends on, and checks each one's address, key expiry and tags. */
 import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
@@ -9,17 +9,20 @@ export interface ExpectedDevice {
   readonly id: string;
   readonly title: string;
   readonly addresses: readonly string[];
-  /** Full name that the one device must have. */
+  /** The full tailnet name that the device must have. Set only for a single device. */
   readonly name?: string;
-  /** Tags that grants name it by. */
+  /** The tags by which the policy's grants refer to the device. */
   readonly tags: readonly string[];
-  /** Foundation adds the tags and disables key expiry. */
+  /** Whether foundation adds the tags and disables key expiry. */
   readonly managed: boolean;
-  /** It stays its user's device. */
+  /** Whether the device keeps its user's identity instead of being tagged. */
   readonly personal?: boolean;
 }
 
-/** Nodes one by one; the servers of Consul and of Vault that are no nodes, each together. */
+/**
+ * Returns one entry per node and for the legacy host, and one each for the external Consul servers and the Vault
+ * servers.
+ */
 export function expectedDevices(env: TailnetEnvironment): ExpectedDevice[] {
   const { nodes, witness, consul, vault, legacy, tailnet } = env;
   const machines = [...nodes, witness];
@@ -82,7 +85,7 @@ export function deviceOutcome(expected: ExpectedDevice, devices: readonly Tailne
   return pass(found.map(({ address, device }) => `${device?.name} ${address}`).join(", "));
 }
 
-/** A device whose key ends leaves the tailnet at that moment, and with it the cluster. */
+/** Checks key expiry. A device whose key expires immediately drops out of the tailnet, and so out of the cluster. */
 export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
   const found = find(expected, devices);
   const ending = found.flatMap(({ device }) =>
@@ -106,7 +109,10 @@ export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDe
     : pass("does not expire");
 }
 
-/** @param defined whether the tailnet's policy has a tag: before that, nobody can assign it */
+/**
+ * Checks that the devices have their required tags.
+ * @param defined whether the tailnet's policy defines a tag; an undefined tag cannot be assigned yet
+ */
 export function tagOutcome(
   expected: ExpectedDevice,
   devices: readonly TailnetDevice[],

@@ -1,4 +1,4 @@
-/** What the machine that gvfx runs on must have. */
+/** Checks of the local machine on which gvfx runs. */
 import { statfs } from "node:fs/promises";
 import type { Environment } from "../../../../environments/schema";
 import { LEAST_TERRAFORM } from "../../../deploy/preview/machine";
@@ -33,7 +33,10 @@ const TERRAFORM: Check = {
   },
 };
 
-/** Exports of the data move are kept here: known before anything is deployed, and not in the evening of the move. */
+/**
+ * Checks local disk space for the data move's exports, so that a shortage shows before the first deploy instead of
+ * during the move.
+ */
 function roomChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): Check[] {
   if (legacy.retired) return [];
   return [

@@ -36,7 +36,10 @@ export function imageChecks(env: Environment): Check[] {
   });
 }
 
-/** @param reference its digest, or the tag that the first deploy pins */
+/**
+ * Checks that one image exists in its registry for the nodes' platform.
+ * @param reference the image's digest, or the tag that the first deploy pins
+ */
 async function checkImage(context: DoctorContext, role: ImageRole, image: string, reference: string): Promise<Outcome> {
   const { env } = context;
   const { host, repository } = homeOf(image);

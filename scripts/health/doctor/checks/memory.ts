@@ -26,7 +26,10 @@ export function memoryCheck(env: Environment): Check {
   };
 }
 
-/** A shortage is only a warning: the need depends on the models and the history that are trained on. */
+/**
+ * Checks the memory limits and node sizes. A shortage is only a warning, because the need depends on the models and the
+ * amount of training history.
+ */
 export function memoryOutcome(env: Environment, totalsMib: readonly number[]): Outcome {
   const { limits, smallNodes } = planMemory(env, totalsMib);
   const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);

@@ -1,4 +1,6 @@
-/** Node: does the operator's own Consul agent have what the platform needs? */
+/**
+ * Checks that the operator's existing Consul agent on a node has the settings, tokens and DNS that the platform needs.
+ */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -25,7 +27,7 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
   );
 }
 
-/** Problems that no added setting fixes. */
+/** Returns a failure if the agent has a problem that no added setting can fix. */
 function unusableAgent({ consul }: Environment, { name }: Node, { config }: ReadableAgent): Outcome | undefined {
   if (config.DevMode)
     return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
@@ -51,7 +53,7 @@ function unusableAgent({ consul }: Environment, { name }: Node, { config }: Read
 export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
   if (agent.state !== "readable") return unreadable(node, agent.state);
   const enforced = deniesByDefault(agent.config);
-  // Until then every token seems to have every right.
+  // Without default deny, every token appears to have every permission.
   const stored = enforced ? agent.storedTokens : [];
   const missing = (["agent", "dns"] satisfies TokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return pass("agent and DNS tokens are stored");

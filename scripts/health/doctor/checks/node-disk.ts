@@ -1,4 +1,4 @@
-/** Node: space, inodes, how fast writes reach the disk, and the folder of the volumes. */
+/** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
 import { Size, type Duration } from "../../../../contracts/units";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -17,7 +17,7 @@ import {
 import { GRANT_SUDO } from "../check";
 import { percentile } from "../../../command/collections";
 
-/** What must be free below each path. */
+/** Returns the free space required at each path on a node. */
 export function neededSpace(
   env: Environment,
   node: ProbedNode,
@@ -35,7 +35,7 @@ export function neededSpace(
   ]);
 }
 
-/** Paths on one filesystem share what is free on it. */
+/** Checks free space and inodes. The requirements of paths on the same filesystem are added together. */
 export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): Outcome {
   const needed = neededSpace(env, node, facts.dockerRoot);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();

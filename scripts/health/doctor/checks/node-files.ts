@@ -1,4 +1,4 @@
-/** Node: the files that the operator places, which no deploy carries: gossip key and authorities. */
+/** Checks the files on a node that the operator provides instead of a deploy: the gossip key and CA certificates. */
 import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
@@ -9,10 +9,13 @@ import { MIN_AUTHORITY_LIFE } from "../thresholds";
 import { GRANT_SUDO } from "../check";
 
 const OTHERS = 0o077;
-/** AES-128, AES-192, AES-256: the sizes that Consul's gossip takes. */
+/** Key sizes that Consul's gossip encryption accepts: AES-128, AES-192 and AES-256. */
 const GOSSIP_KEY_BYTES = [16, 24, 32];
 
-/** A file that holds a secret is for root alone. */
+/**
+ * Checks that a secret file exists and is accessible only to its owner. Returns undefined if so, and otherwise the
+ * problem.
+ */
 export function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
   if (facts.state === "absent") return fail(`${path} does not exist`, mendAbsent);
@@ -42,7 +45,10 @@ export function gossipKeyOutcome(
       );
 }
 
-/** @param whose certificates the authority signed, for sentences */
+/**
+ * Checks that a CA certificate file exists and does not expire soon.
+ * @param whose names the servers whose certificates the CA signed, for messages
+ */
 export function authorityOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
   const mend = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
@@ -58,7 +64,7 @@ export function certificateOutcome(
   now: Date = new Date(),
 ): Outcome {
   if (certificates.length === 0) return fail(`${path} holds no certificate`, mend);
-  // A file may hold a former authority beside the present one.
+  // The file may contain a previous CA as well as the current one, so the latest expiry counts.
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
   const until = new Date(lasts).toISOString().slice(0, 10);
   return lasts - now.getTime() < MIN_AUTHORITY_LIFE.milliseconds
@@ -66,7 +72,10 @@ export function certificateOutcome(
     : pass(`${path}, until ${until}`);
 }
 
-/** Of the node's Nomad agent, which a deploy of foundation renews in the environment's time before its end. */
+/**
+ * Checks the expiry of the node's Nomad agent certificate. A foundation deploy renews it within
+ * `nomad.certificateRenewal` of expiry.
+ */
 export function agentCertificateOutcome(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
   { files, certificates }: NodeFacts,

@@ -1,4 +1,4 @@
-/** Node: does a host firewall block the platform's ports, for the other nodes or for the node's own containers? */
+/** Checks whether a node's host firewall blocks the platform's ports for other nodes or for its own containers. */
 import { CLUSTER_PORTS, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -8,8 +8,9 @@ import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { portUses } from "./node-ports";
 
-/** Docker's default bridge, and a container on it. */
+/** Docker's default bridge interface. */
 const BRIDGE = "docker0";
+/** A sample container address on the default bridge. */
 const CONTAINER = "172.17.0.2";
 
 export function firewallOutcome(env: Environment, node: ProbedNode, { firewall, interfaces }: NodeFacts): Outcome {
@@ -52,7 +53,7 @@ function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Pac
   const published = isApp
     ? [...uses.filter((use) => use.published), ...Object.values(NOMAD_DYNAMIC_PORTS).map(tcp)]
     : [];
-  // Docker does not forward a container's connection to its own node: its proxy takes it as input.
+  // A container's connection to its own node is not forwarded: docker-proxy receives it through the input hook.
   const local = isApp
     ? [...agents.filter(({ port }) => port === CLUSTER_PORTS.dns || port === CLUSTER_PORTS.consulHttp), ...published]
     : [];
@@ -80,7 +81,10 @@ function describe(findings: readonly Finding[], verb: string): string {
     .join("; ");
 }
 
-/** The whole tailnet interface is opened, because the tailnet's policy already filters it by port. */
+/**
+ * Returns the commands that unblock the traffic. They open the whole tailnet interface, because the tailnet's policy
+ * already filters by port.
+ */
 function allowCommands({ address }: ProbedNode, { chain: { manager, hook, name }, from }: Finding): string[] {
   const only = (clause: string): string => (from === BRIDGE ? ` ${clause} ${address}` : "");
   switch (manager) {

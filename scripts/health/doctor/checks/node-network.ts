@@ -1,4 +1,4 @@
-/** Node: its address and key in the tailnet, and whether it gets to what it needs. */
+/** Checks a node's tailnet address and key, outbound connections, public address and DNS resolvers. */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
@@ -22,7 +22,7 @@ export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeF
   return pass(name === undefined ? node.address : `${name} ${node.address}`);
 }
 
-/** What the node itself knows of its key: no credentials of the tailnet are needed for this. */
+/** Checks tailnet key expiry as the node itself reports it, which needs no Tailscale API credentials. */
 export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFacts): Outcome {
   if (!tailscale)
     return fail(
@@ -44,7 +44,10 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFa
   return pass(`does not expire (Tailscale ${tailscale.version})`);
 }
 
-/** Whether the paths may be closed until foundation has posted its policy. */
+/**
+ * Checks that a node reaches its required endpoints. Timeouts are only inconclusive on a tailnet, whose policy may
+ * block them until foundation is deployed.
+ */
 export function reachOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): Outcome {
   if (!reach)
     return inconclusive("connections could not be tried", `On ${node.name}: apt-get install -y bash coreutils`);
@@ -78,7 +81,7 @@ export function reachOutcome(env: Environment, node: ProbedNode, { reach }: Node
   );
 }
 
-/** Whether the exchange knows the API key by the address that the node's API and worker would use. */
+/** Checks that the public address of the node's API and worker is on the allowlist of the exchange's API key. */
 export function publicAddressOutcome(
   { addresses, askedAt, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
@@ -102,12 +105,12 @@ export function publicAddressOutcome(
 const NO_ERROR = 0;
 const NO_SUCH_NAME = 3;
 
-/** Once Consul is the node's DNS, every other name goes through these. */
+/** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
 export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {
-    // Id "gv" of the question, and the bit that marks an answer.
+    // A valid response has the query id "gv" and the QR bit set.
     if (bytes.length < 8 || bytes[0] !== 0x67 || bytes[1] !== 0x76 || (bytes[2] & 0x80) === 0)
       return [`${address} does not respond`];
     const code = bytes[3] & 0x0f;

@@ -1,10 +1,13 @@
-/** Node: may foundation install its agents here? The deploy applies the same rule. */
+/** Checks that foundation may install its agents on a node. The deploy applies the same rule. */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { GRANT_SUDO } from "../check";
 
-/** @param kept the operator's agents that the environment uses or adopts */
+/**
+ * Fails if the node has a Nomad or Consul that the platform did not install.
+ * @param kept the operator's agents that the environment uses or adopts
+ */
 export function ownershipOutcome({ marked, foreign }: NodeFacts, kept: readonly string[] = []): Outcome {
   if (!foreign)
     return inconclusive(

@@ -1,4 +1,4 @@
-/** Node: are the ports free that agents and jobs will listen on, and have the hand-started processes left them? */
+/** Checks that the ports for the platform's agents and jobs are free on a node, and that legacy does not use them. */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -10,18 +10,18 @@ import { GRANT_SUDO } from "../check";
 interface PortUse {
   readonly protocol: "tcp" | "udp";
   readonly port: number;
-  /** Addresses that will be listened on. */
+  /** Addresses on which the platform will listen. */
   readonly addresses: readonly string[];
   readonly by: string;
-  /** Programs that hold it once the platform runs. */
+  /** Names of the programs that listen on the port once the platform runs. */
   readonly programs: readonly string[];
-  /** Docker publishes it for a container. */
+  /** Whether Docker publishes the port for a container. */
   readonly published?: boolean;
 }
 
 const NOMAD = ["nomad"];
 const CONSUL = ["consul"];
-/** Published ports belong to Docker's proxy; where Nomad runs they are its jobs'. */
+/** The program that listens on published ports. Where Nomad runs, those ports are attributed to its jobs. */
 const CONTAINER = ["docker-proxy"];
 
 export function portUses(env: Environment, node: ProbedNode): PortUse[] {
@@ -62,7 +62,10 @@ function publishedPorts({ ports }: Environment, node: ProbedNode): [service: str
   });
 }
 
-/** A resolver's stub on 127.0.0.53 is in nobody's way; one on every address is. */
+/**
+ * Returns whether a listener conflicts with a required port. A stub resolver on 127.0.0.53 does not; a wildcard
+ * listener does.
+ */
 function collides(use: PortUse, listener: Listener): boolean {
   return (
     listener.protocol === use.protocol &&
@@ -120,8 +123,8 @@ export function portsOutcome(
 }
 
 /**
- * Ports of the hand-started processes that the gateway and the jobs need on this
- * node. The gateway takes traffic for legacy first, so both run for a while.
+ * Checks that the legacy processes use no port that the gateway or the jobs need on this node. Both run side by side
+ * for a while, because the gateway first forwards traffic to legacy.
  * @returns undefined when legacy is not on this node
  */
 export function legacyOutcome(env: Environment, node: ProbedNode): Outcome | undefined {

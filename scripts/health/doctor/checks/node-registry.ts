@@ -1,4 +1,7 @@
-/** Node: can Nomad's Docker driver log in to the registry? It reads a config file differently from Docker (drivers/docker/utils.go). */
+/**
+ * Checks that Nomad's Docker driver on a node can log in to the registry. The driver reads a config file differently
+ * from Docker (drivers/docker/utils.go).
+ */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { HUB_KEY, registryOfKey } from "../../../systems/docker-config";
@@ -42,7 +45,7 @@ export function registryCredentialsOutcome(
   if (entry?.identitytoken)
     return fail(`cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`, fix);
   if (entry?.auth || entry?.password) return pass(`${path}, for ${host}`);
-  // The driver takes even an empty entry, and then asks no helper.
+  // The driver uses even an empty entry, and then does not call a credential helper.
   if (entry)
     return fail(`cannot pull: ${path} has no password for ${host}; docker login left it in a credential helper`, fix);
   const helper = credHelpers?.[key] || credsStore;

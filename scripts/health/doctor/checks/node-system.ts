@@ -1,4 +1,4 @@
-/** Node: login, platform, tools, programs, Docker, clock. */
+/** Checks a node's login, host key, platform, tools, agent versions, Docker and clock. */
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -18,12 +18,15 @@ export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outc
       );
 }
 
-/** Of a type, as the files are named. */
+/** Returns a host key's type as it appears in the file name `ssh_host_<type>_key`. */
 export function keyFile(hostKey: string): string {
   return hostKey.startsWith("ecdsa") ? "ecdsa" : hostKey.startsWith("ssh-rsa") ? "rsa" : "ed25519";
 }
 
-/** The system's ssh asks for the type that is pinned; Terraform's takes the first that the node has, and a deploy would fail where this command does not. */
+/**
+ * Checks that the pinned host key is the one that Terraform will be offered. OpenSSH requests the pinned type, but
+ * Terraform takes the first type that the node has, so a deploy could fail where doctor succeeds.
+ */
 export function hostKeyOutcome(
   { name, hostKey, host }: Pick<ProbedNode, "name" | "hostKey" | "host">,
   { files }: NodeFacts,
@@ -46,7 +49,10 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
   arm64: "arm64",
 };
 
-/** The programs are pinned as archives for one platform. */
+/**
+ * Checks that the node matches the platform of the pinned Nomad and Consul archives, and has the tools that a deploy
+ * uses.
+ */
 export function platformOutcome(
   { versions }: Pick<Environment, "versions">,
   { system, architecture, missingTools }: NodeFacts,
@@ -70,7 +76,10 @@ export function platformOutcome(
   return pass(platform);
 }
 
-/** Foundation installs what is missing and replaces what is older; it never goes back. */
+/**
+ * Checks that no installed agent is newer than the pinned version. Foundation installs and upgrades, but never
+ * downgrades.
+ */
 export function programsOutcome(
   { versions }: Pick<Environment, "versions">,
   { programs }: NodeFacts,
@@ -119,7 +128,7 @@ export function dockerOutcome(
   if (compareVersions(docker.version, MIN_DOCKER) < 0)
     return fail(`Docker ${docker.version} is older than ${MIN_DOCKER}`, INSTALL_DOCKER);
   const { host } = images.registry;
-  // Docker trusts loopback without being told.
+  // Docker allows plain HTTP to a loopback registry by default.
   if (
     plainHttp &&
     !/^(127\.|localhost)/.test(host) &&
@@ -133,7 +142,7 @@ export function dockerOutcome(
   return pass(`Docker ${docker.version}`);
 }
 
-/** Whether a range of addresses has the registry's. */
+/** Returns whether a CIDR range contains the registry's address. */
 function holds(range: string, registry: string): boolean {
   const [network, prefix] = range.split("/");
   const address = registry.replace(/:\d+$/, "");

@@ -1,4 +1,4 @@
-/** Checks of the nodes. Each node is looked at once, by one login; what is seen is judged by the functions beside this file. */
+/** Assembles the node checks. Each node is probed once over SSH, and the node-*.ts modules evaluate the facts. */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { SshFailure } from "../../../systems/ssh";
 import { GRANT_SUDO, type Check } from "../check";
@@ -139,7 +139,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
   ];
 }
 
-/** Undecided counts as no: the check of the registry says so itself. */
+/** Returns whether the registry uses plain HTTP. Returns false on an error, which the registry's own check reports. */
 async function speaksPlainHttp({ registry }: DoctorContext): Promise<boolean> {
   return registry.state().then(
     ({ scheme }) => scheme === "http",

@@ -1,4 +1,4 @@
-/** Checks of the image registry, from this machine; the nodes' own credentials are checks of the nodes. */
+/** Checks the image registry from this machine. node-registry.ts checks the nodes' credentials. */
 import type { Environment } from "../../../../environments/schema";
 import { registryCurlHint, type PullVerdict } from "../../../systems/registry";
 import type { Check } from "../check";
@@ -43,7 +43,7 @@ export function registryChecks(env: Environment): Check[] {
   ];
 }
 
-/** Repositories of the app on this registry, named without its host. */
+/** Returns the app's repositories on the environment's registry, without the host prefix. */
 export function ownRepositories({ images }: Pick<Environment, "images">): string[] {
   const prefix = `${images.registry.host}/`;
   return [images.backend, images.frontend, images.rlService]

@@ -1,4 +1,7 @@
-/** What would stop foundation in the tailnet: the rights of the credentials, and rules of the operator's policy. */
+/**
+ * Checks for tailnet problems that would stop foundation: missing API permissions, and conflicting rules in the
+ * operator's policy.
+ */
 import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy";
@@ -19,7 +22,9 @@ export async function scopesOutcome(env: TailnetEnvironment, tailscale: Tailscal
   return missing.length === 0 ? pass(needed.join(", ")) : fail(`the OAuth client lacks ${missing.join(", ")}`, fix);
 }
 
-/** An OAuth client may assign only its own tags and the tags that those own. */
+/**
+ * Checks that the OAuth client can tag the nodes. A client may assign only its own tags and the tags that those own.
+ */
 export async function clientTagOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();
   if (!granted) return acceptedKey(tailscale);
@@ -34,7 +39,7 @@ export async function clientTagOutcome(env: TailnetEnvironment, tailscale: Tails
       `the OAuth client does not have ${tag}`,
       `${OAUTH_CLIENTS} with that tag, or correct tailnet.oauthClientTag in the environment file`,
     );
-  // The API replaces a device's tags as a whole, so the client assigns the existing ones again.
+  // The API replaces all of a device's tags at once, so the client must also be able to assign the existing ones.
   const [devices, live] = await Promise.all([tailscale.devices(), tailscale.policy()]);
   const owners = z.record(z.string(), z.array(z.string()).nullable()).parse(candidatePolicy(env, live).tagOwners);
   const present = taggedByFoundation(env).flatMap((tagging) => tagsOf(tagging, devices));
@@ -53,7 +58,8 @@ async function acceptedKey(tailscale: TailscaleClient): Promise<Outcome> {
 }
 
 /**
- * SSH rules for a user's devices stop matching a device once it has a tag.
+ * Checks that tagging will not lock the operator out: SSH rules for a user's devices stop matching a device once it has
+ * a tag.
  * @param servingSsh names of the nodes that the operator reaches through Tailscale SSH
  */
 export function lockoutOutcome(
@@ -77,7 +83,7 @@ export function lockoutOutcome(
   );
 }
 
-/** The rule that a new tailnet starts with. */
+/** Returns whether the policy has the allow-all rule that a new tailnet starts with. */
 export function hasAllowAllRule(live: LivePolicy): boolean {
   const { acls, grants } = rulesOf(live);
   return [...acls, ...grants].some(
@@ -92,7 +98,7 @@ const section = z
   .catch([]);
 const rulesSchema = z.object({ acls: section, grants: section, ssh: section });
 
-/** Tailscale reads keys without regard to case. */
+/** Extracts a policy's rules in lower case, because Tailscale treats keys as case-insensitive. */
 function rulesOf(live: LivePolicy): z.output<typeof rulesSchema> {
   return rulesSchema.parse(JSON.parse(JSON.stringify(live).toLowerCase()));
 }

@@ -1,4 +1,4 @@
-/** Checks of the tailnet: its devices as the control plane knows them, its policy, its split DNS. */
+/** Checks the tailnet's devices, policy and split DNS through the control server's API. */
 import { allowsAllImplicitly, candidatePolicy } from "../../../../constructs/tailnet/candidate";
 import { hasTailnet, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import { requiredScopes } from "../../../../constructs/tailnet/requirements";
@@ -122,7 +122,10 @@ async function sshAfterTagging(
   return lockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
 }
 
-/** Each machine that foundation makes has a name of its own, and the tailnet keeps the names of removed machines. */
+/**
+ * Checks the key expiry of any witness devices. There may be several, because each machine that foundation creates has
+ * a unique name, and the tailnet keeps removed machines.
+ */
 export function witnessOutcome(name: string, devices: readonly TailnetDevice[]): Outcome {
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
@@ -163,7 +166,7 @@ async function policy(env: TailnetEnvironment, tailscale: TailscaleClient): Prom
       );
 }
 
-/** Foundation sets the domain's resolvers, and would overwrite another owner's. */
+/** Checks that the Consul domain has no other split DNS resolvers, which foundation would overwrite. */
 export function splitDnsOutcome(
   { consul, nodes }: Pick<Environment, "consul" | "nodes">,
   domains: Readonly<Record<string, readonly string[]>>,

@@ -20,9 +20,9 @@ type Vault = NonNullable<Environment["vault"]>;
 
 interface CheckOptions {
   readonly needs?: readonly string[];
-  /** One server, instead of the one that answers at Vault's address. */
+  /** A specific server to check, instead of whichever responds at Vault's address. */
   readonly server?: string;
-  /** Check that says whether the server answers at all. */
+  /** Id of the prerequisite check that reports whether the server is reachable. */
   readonly after?: string;
 }
 
@@ -95,7 +95,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
   ];
 }
 
-/** A sealed Vault answers nothing but its health. */
+/** Runs a check only if Vault is unsealed. A sealed Vault responds only to health requests. */
 async function whileUnsealed(
   { servers }: Vault,
   context: DoctorContext,
@@ -118,7 +118,7 @@ function service(vault: Vault, { credentials }: DoctorContext, server?: string):
   };
 }
 
-/** Address of one server, with the scheme and port of Vault's address. */
+/** Returns one server's URL, with the scheme and port of Vault's address. */
 function addressOf(vault: Vault, server?: string): string {
   const address = new URL(vault.address);
   if (server !== undefined) address.hostname = server;
@@ -147,7 +147,10 @@ export function sealOutcome(
   return pass(standby ? "unsealed, standby" : "unsealed, active");
 }
 
-/** OpenBao's versions begin at 2, and support all that Vault 1.14 did. */
+/**
+ * Checks the minimum Vault version. OpenBao always passes: its versions start at 2, and support everything in Vault
+ * 1.14.
+ */
 export function versionOutcome(server: string, { version }: VaultHealth): Outcome {
   return compareVersions(version, MIN_VAULT) < 0
     ? fail(
@@ -157,7 +160,9 @@ export function versionOutcome(server: string, { version }: VaultHealth): Outcom
     : pass(version);
 }
 
-/** The paths that foundation writes, and the rights that each needs; enabling an auth method needs sudo too. */
+/**
+ * Returns the paths that foundation writes, with the capabilities for each. Enabling an auth method also needs sudo.
+ */
 function neededRights(vault: Vault, namespace: string): Rights {
   return {
     ...(vault.existingKvMount ? {} : { [`sys/mounts/${vault.kvMount}`]: ["create", "update"] }),

@@ -1,4 +1,4 @@
-/** Checks of Vultr, which makes the witness. */
+/** Checks the Vultr plan, operating system and API key that are used to create the witness. */
 import type { Environment } from "../../../../environments/schema";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -54,7 +54,7 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
       );
 }
 
-/** Terraform looks the system up by its name, and must find exactly one. */
+/** Checks that exactly one operating system has the configured name, because Terraform looks it up by name. */
 export function systemOutcome(wanted: string, offered: readonly string[]): Outcome {
   const found = offered.filter((name) => name === wanted).length;
   if (found === 1) return pass(wanted);

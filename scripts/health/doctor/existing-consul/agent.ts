@@ -45,10 +45,10 @@ export interface AgentProcess {
   readonly flags: readonly string[];
   readonly executable: string;
   readonly unit: string | undefined;
-  /** The unit's ExecStop runs `consul leave`. */
+  /** Whether the unit's ExecStop runs `consul leave`. */
   readonly leavesOnStop: boolean;
   readonly mayBindDnsPort: boolean;
-  /** CAP_NET_BIND_SERVICE is in the bounding set. */
+  /** Whether CAP_NET_BIND_SERVICE is in the process's bounding set. */
   readonly mayGainCapability: boolean;
 }
 
@@ -56,9 +56,9 @@ export interface ReadableAgent {
   readonly state: "readable";
   readonly config: AgentConfig;
   readonly process: AgentProcess;
-  /** Roles whose token has the needed rights and survives a restart. */
+  /** Roles whose token has the required permissions and survives a restart. */
   readonly storedTokens: readonly TokenRole[];
-  /** Header of the answer to a query for the `consul` service, by `host:port`. */
+  /** Header bytes of the DNS response to a query for the `consul` service, by `host:port`. */
   readonly dnsAnswers: ReadonlyMap<string, readonly number[]>;
 }
 
@@ -85,7 +85,10 @@ const NOT_HTTP: readonly number[] = [
 ];
 const NOT_DNS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
 
-/** @throws SshFailure, UnreadableFacts, and ZodError for a Consul whose settings have an unknown format */
+/**
+ * Reads the configuration, process details and token state of a node's Consul agent.
+ * @throws SshFailure, UnreadableFacts, or ZodError if the agent's settings have an unknown format
+ */
 export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promise<ConsulAgent> {
   const listeners = query.listeners.filter(({ program }) => program === "consul");
   if (listeners.length === 0) return { state: "absent" };
@@ -112,7 +115,7 @@ export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promis
   };
 }
 
-/** CAP_NET_BIND_SERVICE is bit 10 of a capability set. */
+/** Returns whether a hexadecimal capability set includes CAP_NET_BIND_SERVICE (bit 10). */
 function canBind(capabilities: string | undefined): boolean {
   return (Number.parseInt((capabilities ?? "0").slice(-4), 16) & (1 << 10)) !== 0;
 }
@@ -140,7 +143,7 @@ function agentScript({ node, domain, listeners, token }: AgentQuery): string {
   return [...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`), AGENT_BODY].join("\n");
 }
 
-/** Tokens go to curl on standard input, so no process list shows them, and the agent's own never leave the node. */
+/** The body of the script that inspects the agent. `agentScript` prepends its variables. */
 const AGENT_BODY = String.raw`
 export LC_ALL=C
 say() { printf '%s=%s\n' "$1" "$2"; }

@@ -1,4 +1,7 @@
-/** Shell commands that give the operator's Consul agent what it lacks. Doctor prints them and never runs them. */
+/**
+ * Builds the shell commands that add the missing settings and tokens to the operator's Consul agent. Doctor prints them
+ * and never runs them.
+ */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
@@ -7,7 +10,10 @@ import { formatHcl, type Settings } from "./settings";
 
 const CAPABILITY = "CAP_NET_BIND_SERVICE";
 const LOCAL_API = `http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`;
-/** The next server may restart only once this one has rejoined. */
+/**
+ * Command that waits until the restarted agent sees a leader. The next server may restart only after this one has
+ * rejoined.
+ */
 const AWAIT_LEADER = `timeout 120 sh -c 'until ${consulCurlHint(LOCAL_API)} -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`;
 const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
   node_name: "node",
@@ -15,7 +21,7 @@ const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
   "ports.dns": "dns-port",
 };
 
-/** Lines for the `[Service]` section of the agent's unit. */
+/** Returns the lines that are missing from the `[Service]` section of the agent's systemd unit. */
 export function missingUnitSettings({ leavesOnStop, mayBindDnsPort, mayGainCapability }: AgentProcess): string[] {
   return [
     ...(mayBindDnsPort ? [] : [`AmbientCapabilities=${CAPABILITY}`]),
@@ -30,7 +36,7 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
-    // When the old name expires, its peers forget the new one's address too.
+    // When the old name expires, the server's peers also forget the address of the new name.
     "node_name" in settings &&
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",
@@ -49,7 +55,10 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
   ];
 }
 
-/** A new file that sorts last, so it overrides the operator's files and replaces none. */
+/**
+ * Returns commands that write a new config file. It sorts last, so it overrides the operator's files without replacing
+ * any.
+ */
 function writeConfig({ configDir, configFiles }: AgentProcess, hcl: readonly string[]): string[] {
   const dir = (configDir ?? "/etc/consul.d").replace(/\/+$/, "");
   const used = configFiles.map((file) => Number(/\/zz-gvfx-(\d+)\.hcl$/.exec(file)?.[1] ?? 0));
@@ -79,7 +88,7 @@ function restart(process: AgentProcess): string[] {
   return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`, AWAIT_LEADER];
 }
 
-/** The secret goes from one command to the next without being printed. */
+/** Returns commands that create and store the agent's tokens without printing their secrets. */
 export function tokenCommands(name: string, roles: readonly TokenRole[]): string[] {
   const policies = { agent: `-templated-policy builtin/node -var name:${name}`, dns: "-templated-policy builtin/dns" };
   return [

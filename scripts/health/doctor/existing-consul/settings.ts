@@ -5,7 +5,7 @@ import type { ProbedNode } from "../probe/plan";
 import type { AgentConfig, ReadableAgent } from "./agent";
 
 export type SettingValue = string | number | boolean | readonly string[];
-/** By HCL path, such as `acl.enabled`. */
+/** Consul settings by HCL path, such as `acl.enabled`. */
 export type Settings = Readonly<Record<string, SettingValue>>;
 
 type Node = Pick<ProbedNode, "name" | "address" | "role">;
@@ -41,7 +41,8 @@ export function missingSettings(env: Environment, node: Node, { config, storedTo
     ["telemetry.prometheus_retention_time", "1m", scraped && seconds(config.Telemetry.PrometheusOpts.Expiration) === 0],
   ];
   const http = listenAddresses(config.HTTPAddrs, hosts, true);
-  // On port 53 a wildcard collides with systemd-resolved, and with recursors it is an open resolver.
+  // Keep a wildcard DNS address only if it already serves port 53 with recursors. Otherwise the new settings would make
+  // it collide with systemd-resolved, or turn it into an open resolver.
   const dnsStays = config.DNSPort === CLUSTER_PORTS.dns && config.DNSRecursors.length > 0;
   const dns = listenAddresses(config.DNSAddrs, hosts, dnsStays);
   return {
@@ -55,13 +56,16 @@ export function deniesByDefault({ ACLsEnabled, ACLResolverSettings }: AgentConfi
   return ACLsEnabled && ACLResolverSettings.ACLDefaultPolicy === "deny";
 }
 
-/** The largest multiplier whose election ends before the worker is stopped for lack of a renewal. */
+/**
+ * Returns the largest `raft_multiplier` at which a Consul election ends before the worker is stopped for a missed lease
+ * renewal.
+ */
 export function maxRaftMultiplier({ lease }: Pick<Environment, "lease">): number {
   const tolerated = lease.terminateAfter.seconds - lease.requestTimeout.seconds;
   return Math.max(1, Math.floor(tolerated / TIMEOUTS_PER_ELECTION));
 }
 
-/** The agent's present addresses plus the wanted ones; undefined when nothing has to change. */
+/** Returns the agent's current listen addresses plus the wanted ones, or undefined if no change is needed. */
 function listenAddresses(
   urls: readonly string[],
   wanted: readonly string[],

@@ -45,7 +45,10 @@ function parseRule(words: readonly string[]): Rule {
   return { matches, action: "continue" };
 }
 
-/** A target that is no chain, such as LOG or MARK, acts like an empty one. */
+/**
+ * Converts an iptables target to an action. A target that is not a chain, such as LOG or MARK, acts like an empty
+ * chain.
+ */
 function parseTarget(target: string): Action {
   if (target === "ACCEPT" || DOCKER_CHAINS.includes(target)) return "accept";
   if (target === "DROP" || target === "REJECT") return "drop";
@@ -73,7 +76,7 @@ function parseMatch(option: string, value: string): Match {
         values.map((range) => range.split(":").map(Number)).some(([from, to = from]) => from <= port && port <= to);
     case "--sport":
     case "--sports":
-      // Clients use ephemeral ports; a rule for those is unknown.
+      // Clients use ephemeral source ports, so a rule for lower ports never matches, and any other rule may match.
       return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN;
     case "--state":
     case "--ctstate":

@@ -30,10 +30,10 @@ const rulesetSchema = z.object({
   ),
 });
 
-/** Returns the elements of an anonymous or named set or map; any other value is its own only element. */
+/** Returns the elements of an anonymous or named set or map. Any other value is treated as a set of one. */
 type Elements = (value: unknown) => readonly unknown[];
 
-/** Undefined when the text is no rule set. */
+/** Returns the IPv4 input and forward base chains, or undefined if the JSON is not an nftables ruleset. */
 export function parseNftables(json: unknown): BaseChain[] | undefined {
   const entries = rulesetSchema.safeParse(json).data?.nftables;
   return entries?.flatMap(({ chain }): BaseChain[] => {
@@ -71,7 +71,7 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
 
 const WITHOUT_EFFECT = ["counter", "log", "mangle", "set", "flow"];
 
-/** A verdict map becomes one rule for each of its entries. */
+/** Converts an nftables rule's statements to rules. A verdict map becomes one rule per entry. */
 function parseRule(statements: readonly Record<string, unknown>[], elements: Elements): Rule[] {
   const matches: Match[] = [];
   for (const statement of statements) {
@@ -107,7 +107,10 @@ function isAnyOf(selector: unknown, elements: readonly unknown[]): Match {
   };
 }
 
-/** The packet's values for a selector: none when it is of another protocol, undefined when it is not understood. */
+/**
+ * Returns the packet's values for a selector: empty if the selector is for another protocol, undefined if it is
+ * unsupported.
+ */
 function select(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;
   const { meta, ct, payload } = selector;
@@ -142,7 +145,7 @@ function contains(element: unknown, value: string | number): boolean {
   return isRecord(elem) && contains(elem.val, value);
 }
 
-/** A port or an IPv4 address as a number. */
+/** Converts a port or an IPv4 address to a number, for range comparison. */
 function ordinal(value: string | number): number {
   return `${value}`.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
 }

@@ -1,4 +1,6 @@
-/** Follows the first packet of a connection through netfilter chains. A match that is not understood is tried both ways. */
+/**
+ * Simulates a connection's first packet through netfilter chains. For an unsupported match, both outcomes are explored.
+ */
 import { BlockList, isIPv4 } from "node:net";
 
 export interface Packet {
@@ -11,7 +13,7 @@ export interface Packet {
   readonly outInterface?: string;
 }
 
-/** Undefined: unknown. */
+/** Tests a packet against one condition of a rule. Returns undefined if the result is unknown. */
 export type Match = (packet: Packet) => boolean | undefined;
 export type Verdict = "accept" | "drop" | "return" | "continue";
 export type Action = Verdict | { readonly jump: string } | { readonly goto: string };
@@ -25,22 +27,25 @@ export interface Rule {
 export interface BaseChain {
   readonly manager: "ufw" | "firewalld" | "nftables" | "iptables";
   readonly hook: "input" | "forward";
-  /** As the manager's commands name it, such as `inet filter input`. */
+  /** The chain's name in the firewall tool's commands, such as `inet filter input`. */
   readonly name: string;
   readonly policy: "accept" | "drop";
   readonly rules: readonly Rule[];
-  /** The chains of its table. */
+  /** All chains in the same table, by name. */
   readonly chains: ReadonlyMap<string, readonly Rule[]>;
 }
 
-/** Undefined when it depends on a match that is not understood. */
+/** Returns whether a base chain accepts a packet, or undefined if that depends on an unsupported match. */
 export function accepts({ hook, policy, rules, chains }: BaseChain, packet: Packet): boolean | undefined {
   if ((hook === "forward") !== (packet.outInterface !== undefined)) return true;
   const verdicts = new Set([...traverse(rules, chains, packet)].map((end) => (end === "return" ? policy : end)));
   return verdicts.size === 1 ? verdicts.has("accept") : undefined;
 }
 
-/** The kernel refuses loops, so this ends. */
+/**
+ * Returns every verdict that the rules can give a packet. The recursion ends because the kernel rejects loops between
+ * chains.
+ */
 function traverse(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<Verdict> {
   const ends = new Set<Verdict>();
   const enter = (chain: string): Verdict[] => [...traverse(chains.get(chain) ?? [], chains, packet)];
@@ -68,7 +73,10 @@ export function negate(match: Match): Match {
   };
 }
 
-/** @param network an address, with or without a prefix length */
+/**
+ * Returns whether an IPv4 address is in a network.
+ * @param network an address, with or without a prefix length
+ */
 export function inNetwork(address: string, network: string): boolean {
   const [base, length = "32"] = network.split("/");
   if (!isIPv4(base)) return false;
@@ -77,7 +85,9 @@ export function inNetwork(address: string, network: string): boolean {
   return list.check(address);
 }
 
-/** iptables ends a prefix with `+`, nftables with `*`. */
+/**
+ * Returns whether an interface name matches a pattern. A prefix pattern ends with `+` in iptables and `*` in nftables.
+ */
 export function isInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
@@ -86,5 +96,5 @@ export function connectionStates({ outInterface }: Packet): string[] {
   return outInterface === undefined ? ["new"] : ["new", "dnat"];
 }
 
-/** Docker adds a rule to these chains for each port that it publishes. */
+/** The chains to which Docker adds a rule for each published port. */
 export const DOCKER_CHAINS: readonly string[] = ["DOCKER", "DOCKER-FORWARD"];

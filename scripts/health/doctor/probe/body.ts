@@ -1,4 +1,4 @@
-/** Shell: what the probe script does, the same on every node. Its settings and lists come before it (script.ts). */
+/** The part of the probe script that is the same on every node. script.ts prepends each node's settings and lists. */
 export const PROBE_BODY = String.raw`
 umask 077
 export LC_ALL=C

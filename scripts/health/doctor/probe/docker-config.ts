@@ -1,9 +1,9 @@
-/** What a node's Docker config file holds, without its secrets. */
+/** Reads a node's Docker config file without exposing its secrets. */
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { FactLines } from "./lines";
 
-/** Shell: every string value becomes "x" before it leaves the node. Helpers are asked as Nomad asks them, and their answers discarded. */
+/** Shell functions that print the redacted Docker config, and test its credential helpers. */
 export const DOCKER_CONFIG_PROBE = String.raw`
 ask_helper() { # NAME
   if ! has "docker-credential-$1"; then state=absent
@@ -35,7 +35,7 @@ const helpersSchema = z.object({ credsStore: text, credHelpers: z.record(z.strin
 export type DockerConfig = z.output<typeof authsSchema> & z.output<typeof helpersSchema>;
 export type HelperState = "absent" | "fails" | "answers";
 
-/** Undefined when the file could not be read. */
+/** Parses the redacted Docker config from the probe's output. Returns undefined if the file could not be read. */
 export function parseDockerConfig({ one }: FactLines): DockerConfig | "invalid" | undefined {
   const redacted = one("docker_config");
   if (redacted === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** What was seen of a node. The checks judge it. */
+/** Types for the facts that the probe collects from a node, which the checks evaluate. */
 import type { X509Certificate } from "node:crypto";
 import type { ClockOffset } from "../../../systems/http";
 import type { BaseChain } from "../firewall/rules";
@@ -6,10 +6,10 @@ import type { DockerConfig, HelperState } from "./docker-config";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";
-  /** `*` for every IPv4 address. */
+  /** The listening address, or `*` for all IPv4 addresses. */
   readonly address: string;
   readonly port: number;
-  /** Program that listens; undefined when it could not be seen. */
+  /** Name of the listening program; undefined if it could not be determined. */
   readonly program: string | undefined;
   readonly pid?: number;
 }
@@ -27,12 +27,12 @@ export type FileFacts =
 
 export interface DiskFacts {
   readonly path: string;
-  /** The path, or the nearest folder above it that exists. */
+  /** The path itself, or its nearest existing ancestor. */
   readonly existing: string;
-  /** What tells filesystems apart. */
+  /** Identifies the filesystem, as "<device> on <mount point>". */
   readonly filesystem: string;
   readonly freeBytes: number;
-  /** Free inodes, 0 to 1; undefined where the filesystem counts none. */
+  /** Fraction of inodes that are free, from 0 to 1; undefined if the filesystem does not report inodes. */
   readonly freeInodes: number | undefined;
 }
 
@@ -43,14 +43,14 @@ export type DockerFacts =
 
 export interface TailscaleFacts {
   readonly version: string;
-  /** Tailscale SSH answers port 22 of the tailnet address. */
+  /** Whether Tailscale SSH serves port 22 on the tailnet address. */
   readonly ssh?: boolean;
-  /** Undefined when the daemon does not answer. */
+  /** The node's own Tailscale status; undefined if tailscaled does not respond. */
   readonly self:
     | {
         readonly name: string;
         readonly addresses: readonly string[];
-        /** Undefined: the key does not expire. */ readonly keyExpiry: Date | undefined;
+        /** Undefined if the key does not expire. */ readonly keyExpiry: Date | undefined;
         readonly online: boolean;
       }
     | undefined;
@@ -65,44 +65,49 @@ export interface NodeFacts {
   /** Total memory; undefined when it could not be read. */
   readonly memoryMib: number | undefined;
   readonly login: string;
-  /** What the login shell printed before the script ran. */
+  /** Output that the login shell printed before the script ran. */
   readonly startupOutput?: string;
-  /** The script ran as root, by sudo or directly. */
+  /** Whether the script ran as root, directly or through sudo. */
   readonly root: boolean;
-  /** Whether a time service keeps the clock; undefined when the node cannot say. */
+  /** Whether a time service synchronizes the clock; undefined if unknown. */
   readonly synchronized: boolean | undefined;
   readonly missingTools: readonly string[];
   readonly addresses: readonly string[];
   /** Interface names by address. */
   readonly interfaces: ReadonlyMap<string, string>;
-  /** Undefined when the rules could not be read. */
+  /** The firewall's base chains; undefined if the rules could not be read. */
   readonly firewall: readonly BaseChain[] | undefined;
-  /** Version by program; undefined when it is not installed. */
+  /** Installed version by program name; undefined for a program that is not installed. */
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;
   readonly dockerRoot: string | undefined;
-  /** Undefined when the program is not installed. */
+  /** Undefined if Tailscale is not installed. */
   readonly tailscale: TailscaleFacts | undefined;
-  /** Undefined when it could not be seen. */
+  /** Listening sockets; undefined if they could not be listed. */
   readonly listeners: readonly Listener[] | undefined;
-  /** Foundation has deployed to this node. */
+  /** Whether foundation has deployed to this node. */
   readonly marked: boolean;
-  /** Agents, units and files of a Nomad or Consul that is not ours; undefined when that could not be checked. */
+  /**
+   * Nomad or Consul agents, units and files that the platform did not install; undefined if they could not be checked.
+   */
   readonly foreign: readonly string[] | undefined;
   readonly files: ReadonlyMap<string, FileFacts>;
-  /** By path; empty when there is no certificate in the file. */
+  /** Certificates by file path. The list is empty for a file without a certificate. */
   readonly certificates: ReadonlyMap<string, readonly X509Certificate[]>;
   /** Length of the decoded gossip key; undefined when the file could not be read. */
   readonly gossipKeyBytes: number | undefined;
   readonly dockerConfig: DockerConfig | "invalid" | undefined;
   readonly credentialHelpers: ReadonlyMap<string, HelperState>;
-  /** By `host:port`; undefined when the node has no way to try. */
+  /** Result of each TCP connection attempt, by `host:port`; undefined if the node lacks bash or timeout. */
   readonly reach: ReadonlyMap<string, ReachState> | undefined;
-  /** First bytes of each recursor's answer; undefined as above. */
+  /** Header bytes of each recursor's DNS response; undefined if the node lacks bash or timeout. */
   readonly recursors: ReadonlyMap<string, readonly number[]> | undefined;
-  /** As an outside service reported it; undefined when none did, or none was asked. */
+  /** The node's public address as reported by external services; undefined if none responded or none was queried. */
   readonly publicAddress: string | undefined;
   readonly disks: readonly DiskFacts[];
-  /** Seconds of each synchronous write, by path; empty when the node allowed none. Disks that were timed under another path are absent. */
+  /**
+   * Duration of each synchronous write in seconds, by path; empty if writing was denied. A disk is listed only under
+   * the first of its paths.
+   */
   readonly syncs: ReadonlyMap<string, { readonly folder: string; readonly seconds: readonly number[] }>;
 }

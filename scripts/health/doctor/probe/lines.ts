@@ -1,7 +1,7 @@
-/** The `name=value` lines that a script printed on a node. */
+/** Parses the `name=value` lines that a probe script printed on a node. */
 import { BEGIN, END } from "./script";
 
-/** The script's output is not what it should be. */
+/** Thrown when a probe script's output is incomplete. */
 export class UnreadableFacts extends Error {
   constructor(message: string) {
     super(message);
@@ -12,7 +12,7 @@ export class UnreadableFacts extends Error {
 export class FactLines {
   private readonly facts = new Map<string, string[]>();
 
-  /** @throws UnreadableFacts when the script did not come to its end */
+  /** @throws UnreadableFacts if the output lacks the begin or end marker */
   constructor(lines: readonly string[]) {
     const begin = lines.indexOf(BEGIN);
     const end = lines.lastIndexOf(END);
@@ -28,6 +28,6 @@ export class FactLines {
 
   readonly all = (name: string): string[] => this.facts.get(name) ?? [];
   readonly one = (name: string): string | undefined => this.all(name)[0];
-  /** Each value, split at `|`. */
+  /** Returns every value of a fact, each split at `|`. */
   readonly parts = (name: string): string[][] => this.all(name).map((value) => value.split("|"));
 }

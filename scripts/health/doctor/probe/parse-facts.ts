@@ -1,4 +1,4 @@
-/** From what the probe script printed to typed facts. */
+/** Converts the probe script's output to typed node facts. */
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import { mostReportedAddress } from "../../../systems/address-services";
@@ -11,7 +11,7 @@ import type { DiskFacts, DockerFacts, FileFacts, Listener, NodeFacts, ReachState
 import { parseDockerConfig, type HelperState } from "./docker-config";
 import { FactLines } from "./lines";
 
-/** @throws UnreadableFacts when the script did not come to its end */
+/** Parses the probe's output lines. @throws UnreadableFacts if the script did not finish */
 export function parseFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
   const facts = new FactLines(lines);
   const { all, one, parts } = facts;
@@ -93,7 +93,7 @@ const registriesSchema = z.object({
   InsecureRegistryCIDRs: z.array(z.string()).nullish(),
 });
 
-/** Registries that the engine speaks plain HTTP with, as `docker info` lists them: names, and ranges of addresses. */
+/** Returns the registry names and CIDR ranges for which Docker allows plain HTTP, from the output of `docker info`. */
 function insecureRegistries(text: string | undefined): string[] {
   const { IndexConfigs, InsecureRegistryCIDRs } = registriesSchema.catch({}).parse(parseJson(text ?? ""));
   return [
@@ -134,12 +134,12 @@ function tailscaleFacts(
   };
 }
 
-/** A line of `ss -lntup`: protocol, state, two queues, local address, peer, users. */
+/** Parses a line of `ss -lntup`: protocol, state, two queue sizes, local address, peer, users. */
 function listener(line: string): Listener[] {
   const match = /^(tcp|udp) \S+ \d+ \d+ (\S+):(\d+) \S+(?: users:\(\("([^"]+)"(?:,pid=(\d+))?)?/.exec(line);
   if (!match) return [];
   const [, protocol, address, port, program, pid] = match;
-  // `*` takes both families, and so does `::` of an old ss; `[::]` takes IPv6 alone.
+  // `*` covers IPv4 and IPv6, as does `::` in older versions of ss. `[::]` is IPv6 only.
   const all = ["*", "0.0.0.0", "::"].includes(address);
   return [
     {
@@ -175,7 +175,7 @@ function certificatesOf(text: string): X509Certificate[] {
   });
 }
 
-/** Lines of `df -Pk` and `df -Pi`: device, total, used, available, share, mount point. */
+/** Parses one line each of `df -Pk` and `df -Pi`: device, total, used, available, percentage, mount point. */
 function diskFacts(path: string, existing: string, blocks = "", inodes = ""): DiskFacts[] {
   const [device, , , available] = blocks.split(" ");
   const mount = blocks.split(" ").slice(5).join(" ");

@@ -1,4 +1,4 @@
-/** Which nodes are looked at, and what for. */
+/** Decides which nodes doctor probes, and what it collects from each. */
 import { ownershipSettings } from "../../../../constructs/cluster/apply/ownership";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
@@ -6,12 +6,12 @@ import { hasExistingConsul, type AppNode, type Environment } from "../../../../e
 import { registryName } from "../../../systems/registry";
 import type { SshTarget } from "../../../systems/ssh";
 
-/** A node that exists and can be logged in to. */
+/** An existing node that doctor can log in to over SSH. */
 export interface ProbedNode extends SshTarget {
   readonly role: "app" | "witness";
   /** Tailnet address that the node must have. */
   readonly address: string;
-  /** Full name in the tailnet; the environment may not know the witness's. */
+  /** The node's full tailnet name. The environment may omit it for the witness. */
   readonly tailnetName?: string;
   readonly holdsData: boolean;
 }
@@ -21,37 +21,43 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/** What the probe script looks at on one node. */
+/** The inputs of the probe script for one node. */
 export interface ProbePlan {
   /** Paths whose filesystems are measured; they may not exist yet. */
   readonly diskPaths: readonly string[];
-  /** Folders whose disk is timed. */
+  /** Folders in which synchronous write latency is measured. */
   readonly syncPaths: readonly string[];
-  /** Files whose mode and owner are looked at. */
+  /** Files whose mode and owner are collected. */
   readonly files: readonly string[];
-  /** PEM files of authorities: public. */
+  /** PEM files whose certificates are collected. These are public. */
   readonly certificates: readonly string[];
   readonly gossipKeyFile?: string;
   readonly registryHost: string;
   readonly registryFile?: string;
   readonly credentialHelper?: string;
-  /** Variables of the search for a foreign Nomad or Consul. */
+  /** Shell variables for the script that detects a foreign Nomad or Consul. */
   readonly ownership: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
   readonly docker: boolean;
   readonly endpoints: readonly Endpoint[];
-  /** Resolvers that are asked for a name. */
+  /** DNS resolvers to test with a query for `resolvedName`. */
   readonly recursors: readonly Endpoint[];
-  /** Who is asked for the node's public address, and by which interface; left out where any will do. */
+  /**
+   * The services that report the node's public address, and the interface to reach them through. Omitted if any address
+   * is allowed.
+   */
   readonly publicAddress?: { readonly askedAt: readonly string[]; readonly by?: string };
-  /** Name that a recursor is asked for. */
+  /** The name that is queried at each recursor. */
   readonly resolvedName: string;
 }
 
-/** What the rollout uses on a node (constructs/cluster/apply); without one of them it stops half-way through a first deploy. */
+/**
+ * Tools that the rollout script uses on a node (constructs/cluster/apply). If one is missing, the first deploy fails
+ * halfway.
+ */
 const ROLLOUT_TOOLS = ["curl", "unzip", "sha256sum", "cmp", "systemctl"] as const;
 
-/** The app nodes, and the witness where it exists before the first deploy. */
+/** Returns the app nodes, and the witness if it exists before the first deploy. */
 export function probedNodes(env: Environment): ProbedNode[] {
   const { witness } = env;
   return [
@@ -92,12 +98,12 @@ function pinned({ name, ssh }: AppNode): string {
   return ssh.hostKey;
 }
 
-/** Folder of the node's volumes: the data on one app node, its backups on the other. */
+/** Returns an app node's volumes folder, which holds the data on one node and the backups on the other. */
 export function volumesRoot(env: Environment, node: ProbedNode): string | undefined {
   return node.role === "app" ? env.nodes.find(({ name }) => name === node.name)?.volumesRoot : undefined;
 }
 
-/** Whether the Consul servers' certificates are checked, for which the nodes need the authority. */
+/** Returns whether Consul uses TLS, in which case the nodes need its CA certificate. */
 export function consulSpeaksTls(env: Environment): boolean {
   return env.consul.address.startsWith("https:");
 }
@@ -113,12 +119,12 @@ export function endpointOf(url: string): Endpoint {
   return { host: hostname, port: Number(port || (protocol === "https:" ? 443 : 80)) };
 }
 
-/** Where a registry is reached. */
+/** Returns the host and port of the image registry. */
 export function registryEndpoint(env: Environment): Endpoint {
   return endpointOf(`https://${env.images.registry.host}`);
 }
 
-/** Where an app node has to get to by TCP; Consul's gossip is asked by TCP, which it speaks besides UDP. */
+/** Returns the TCP endpoints that a node must reach. Consul's gossip uses both TCP and UDP, and is tested over TCP. */
 export function requiredEndpoints(
   env: Environment,
   node: ProbedNode,
@@ -137,10 +143,10 @@ export function requiredEndpoints(
   ];
 }
 
-/** Asked of a recursor where the environment has addresses only; that it answers at all is all there is to see then. */
+/** A nonexistent name to query when the environment has only IP addresses. It shows only that a recursor responds. */
 export const UNREAL_NAME = "gvfx.invalid";
 
-/** A name that nodes must resolve anyhow, to download or pull what they run. */
+/** Returns a host name to test the recursors with: one that nodes must resolve anyway, for downloads or image pulls. */
 function resolvedName({ versions, images }: Environment): string {
   const hosts = [
     endpointOf(versions.nomad.url).host,
@@ -150,7 +156,7 @@ function resolvedName({ versions, images }: Environment): string {
   return hosts.find((host) => host.includes(".") && !/^[\d.]+$/.test(host)) ?? UNREAL_NAME;
 }
 
-/** Public host keys in the order in which Terraform's SSH prefers them (golang.org/x/crypto/ssh, as every Go program). */
+/** Public host key files, in the order in which Terraform's SSH client (golang.org/x/crypto/ssh) prefers them. */
 export const HOST_KEY_FILES = ["ecdsa", "rsa", "ed25519"].map((type) => `/etc/ssh/ssh_host_${type}_key.pub`);
 
 export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
@@ -166,7 +172,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
   const registryFile = isApp && registry.credentials.delivery === "node-file" ? registry.credentials.path : undefined;
   return {
     diskPaths: [env.nomad.dataDir, ...(installsConsul ? [env.consul.dataDir] : []), ...(volumes ? [volumes] : [])],
-    // Backups are written in the background: nothing waits for their disk.
+    // The backup disk is not timed: backups are written in the background, so nothing waits for it.
     syncPaths: [env.nomad.dataDir, ...(volumes && node.holdsData ? [volumes] : [])],
     files: [
       ...(consulFiles ? [env.consul.gossipKeyFile] : []),
@@ -188,7 +194,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),
     recursors: env.consul.recursors.map((host) => ({ host, port: CLUSTER_PORTS.dns })),
-    // What leaves by an exit node leaves by tailscaled's interface.
+    // Traffic through an exit node uses the tailscale0 interface.
     ...(isApp && env.egress
       ? { publicAddress: { askedAt: env.egress.askedAt, ...(env.egress.exitNodes ? { by: "tailscale0" } : {}) } }
       : {}),

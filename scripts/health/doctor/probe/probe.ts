@@ -1,4 +1,4 @@
-/** Looks at a node once; every check of it reads the same facts. */
+/** Probes a node once over SSH. All of the node's checks share the resulting facts. */
 import type { ClockOffset } from "../../../systems/http";
 import { runScript, type ScriptRun, type SshTarget } from "../../../systems/ssh";
 import type { NodeFacts } from "./facts";
@@ -6,7 +6,7 @@ import { parseFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
 import { CLOCK_QUESTION, probeScript } from "./script";
 
-/** @throws SshFailure, UnreadableFacts */
+/** Runs the probe script on a node, and returns its facts and clock offset. @throws SshFailure, UnreadableFacts */
 export async function probeNode(
   node: SshTarget,
   plan: ProbePlan,
@@ -33,14 +33,15 @@ export async function probeNode(
   return { ...parseFacts(lines, best), startupOutput };
 }
 
-/** Milliseconds since the epoch, finer than whole ones. */
+/** Returns epoch milliseconds with sub-millisecond precision. */
 function preciseNow(): number {
   return performance.timeOrigin + performance.now();
 }
 
 /**
- * Half the travel time is taken out; that the two halves differ is the uncertainty.
- * @param text nanoseconds since the epoch, or seconds from a `date` that knows no finer ones
+ * Computes a node's clock offset from one round trip. It assumes that the clock was read halfway, so the uncertainty is
+ * half the round-trip time.
+ * @param text epoch nanoseconds, or epoch seconds if the node's `date` lacks %N
  */
 export function clockSample(text: string, askedAt: number, answeredAt: number): ClockOffset | undefined {
   const match = /^(\d{10})(\d{9})?/.exec(text);

@@ -1,9 +1,9 @@
 /**
- * The shell script that looks at a node. It installs nothing and changes nothing
- * but one small file, in the folder whose disk it times, which it removes again.
+ * Builds the shell script that probes a node. It installs and changes nothing, except for one small temporary file in
+ * each folder whose disk it times.
  *
- * It prints facts as `name=value`, one per line: a shell cannot write JSON
- * reliably. Facts of the same name are a list; `|` separates the parts of a fact.
+ * It prints one `name=value` fact per line, because a shell cannot write JSON reliably. Facts with the same name form a
+ * list, and `|` separates the parts of a value.
  */
 import { quoted } from "../../../../contracts/shell";
 import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
@@ -12,20 +12,24 @@ import { PROBE_BODY } from "./body";
 import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { Endpoint, ProbePlan } from "./plan";
 
-/** Round trips to read the clock. The shortest one counts, as in NTP. */
+/** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
 export const CLOCK_SAMPLES = 5;
-/** Synchronous writes that are timed: the fewest that give a 99th percentile. */
+/** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
 export const SYNC_SAMPLES = 100;
-/** A disk that needs longer has shown by then that it is too slow. */
+/** Time limit for the write test. A disk that needs longer has already proven too slow. */
 const SYNC_LIMIT_SECONDS = 8;
-/** Limits in seconds for a program that hangs, and for a path that drops packets. */
+/** Timeout for a command that may hang. */
 const COMMAND_LIMIT_SECONDS = 8;
+/** Timeout for a network request whose packets may be dropped. */
 const REACH_LIMIT_SECONDS = 4;
 
-/** First and last line of what the script prints. */
+/** Marks the start of the script's output. */
 export const BEGIN = "@gvfx-probe";
+/** Marks the end of the script's output. */
 export const END = "@gvfx-probe-end";
-/** The script asks for a line, and answers it by its clock. */
+/**
+ * The line that the script prints to start a clock round trip. It then reads a line and responds with its current time.
+ */
 export const CLOCK_QUESTION = "@clock?";
 
 function list(name: string, lines: readonly string[]): string {
@@ -34,7 +38,7 @@ function list(name: string, lines: readonly string[]): string {
 
 const words = ({ host, port }: Endpoint): string => `${host} ${port}`;
 
-/** The script for one node. */
+/** Returns the complete probe script for one node. */
 export function probeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
     ...plan.ownership,
@@ -71,7 +75,7 @@ export function probeScript(plan: ProbePlan): string {
   ].join("\n");
 }
 
-/** A DNS query for an A record (RFC 1035), as octal escapes for printf. Its id is "gv". */
+/** Encodes a DNS query for an A record (RFC 1035) as octal escapes for printf. The query id is "gv". */
 export function dnsQuestion(name: string): string {
   const labels = name.split(".").flatMap((label) => [label.length, ...Buffer.from(label, "ascii")]);
   const bytes = [0x67, 0x76, 0x01, 0x00, 0, 1, 0, 0, 0, 0, 0, 0, ...labels, 0, 0, 1, 0, 1];
