@@ -1,3 +1,3 @@
 rules:
-  # "$/…" instead of "./…": Enterprise Server and actionlint do not know it yet.
+  # This rule asks for "$/…" instead of "./…", which Enterprise Server and actionlint do not support yet.
   self-repository: { disable: true }

@@ -1,10 +1,11 @@
-# One stack: its plan is made and told, somebody approves, and that very plan is applied, or nothing.
+# Deploys one stack: saves and publishes a plan, waits for approval, and then applies exactly that plan.
 name: deploy a stack
 on:
   workflow_call:
     inputs:
       stack: { type: string, required: true }
-    # Of the environments deploy-plan and production. Not required: GitHub asks the caller for those, who has none.
+    # Secrets of the GitHub environments deploy-plan and production.
+    # Not marked required, because the caller has no values for them.
     secrets: { HCP_PLAN_TOKEN: {}, HCP_APPLY_TOKEN: {}, PLAN_KEY: {}, CONSUL_HTTP_TOKEN: {} }
 permissions: {}
 env:
@@ -16,7 +17,7 @@ jobs:
   plan:
     runs-on: [self-hosted, gvfx-deploy]
     timeout-minutes: 30
-    # Of main alone, whose code is reviewed: nobody is asked for a plan of it.
+    # This environment is limited to main, whose code is reviewed, so planning needs no approval.
     environment: deploy-plan
     permissions: { contents: read }
     outputs:
@@ -31,16 +32,17 @@ jobs:
           npm run --silent gvfx -- diff "$STACK" --save plans --comment words.md --revision "$GITHUB_SHA" || status=$?
           cat words.md >>"$GITHUB_STEP_SUMMARY"
           echo "status=$status" >>"$GITHUB_OUTPUT"
-          # 2: there are changes. Every other one but 0 is a failure.
+          # Exit code 2 means that there are changes. Any other non-zero code is a failure.
           [ "$status" = 0 ] || [ "$status" = 2 ]
         env:
           TFE_TOKEN: ${{ secrets.HCP_PLAN_TOKEN }}
-      # In HCP Terraform a saved plan is the name of a run. Elsewhere it can hold secrets, and an artifact is read by many.
+      # Encrypt the saved plan, because artifacts are widely readable.
+      # With HCP Terraform it only names a run; otherwise it can contain secrets.
       - if: steps.plan.outputs.status == '2'
         run: gpg --batch --quiet --symmetric --cipher-algo AES256 --pinentry-mode loopback --passphrase-fd 0 --output "$STACK.tfplan.gpg" "plans/$STACK.tfplan" <<<"$PLAN_KEY"
         env:
           PLAN_KEY: ${{ secrets.PLAN_KEY }}
-      # Kept as long as GitHub waits for a reviewer, 30 days, and one more.
+      # Keep the plan one day longer than the 30 days that GitHub waits for a reviewer.
       - if: steps.plan.outputs.status == '2'
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: { name: "saved-plan-${{ inputs.stack }}", path: "${{ inputs.stack }}.tfplan.gpg", if-no-files-found: error, retention-days: 31 }
@@ -51,9 +53,9 @@ jobs:
     needs: plan
     if: needs.plan.outputs.status == '2'
     runs-on: [self-hosted, gvfx-deploy]
-    # The longest deploy: three servers one after the other, each with its waits.
+    # Covers the longest deploy, which updates three servers in sequence and waits for each.
     timeout-minutes: 90
-    # Its reviewers have the words of the plan in this run's summary.
+    # This environment's reviewers can read the plan in the run's summary.
     environment: production
     permissions: { contents: read }
     steps:

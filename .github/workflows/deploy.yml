@@ -1,4 +1,5 @@
-# What main would do, stack after stack: planned, told, approved, and that very plan applied. docs/guides/review.md.
+# Deploys main one stack at a time: plans, publishes the plan, waits for approval, and applies that plan.
+# See docs/guides/review.md.
 name: deploy
 on:
   push: { branches: [main] }
@@ -9,27 +10,28 @@ on:
         type: choice
         options: [foundation, data-plane, app, cutover]
 permissions: {}
-# One after the other; what is under way comes to its end. Of those that wait, the newest push takes the place of the older ones,
-# whose changes it has; cutover, which a person started, waits for nobody's push.
+# Deploys run one at a time, and a running deploy is never cancelled. The newest push replaces older queued runs, because it
+# includes their changes. The manually started cutover has its own group, so it never waits for a push.
 concurrency:
   group: deploy-${{ inputs.stack == 'cutover' && 'cutover' || 'stacks' }}
   cancel-in-progress: false
 
-# Each is planned, whether or not this push touched it: what an earlier run was refused is still to be done. Without changes nobody is asked.
+# Every stack is planned, even if this push did not touch it, because changes rejected in an earlier run are still pending.
+# A plan without changes needs no approval.
 jobs:
   foundation:
     if: vars.GVFX_DEPLOY == 'on' && (github.event_name == 'push' || inputs.stack == 'foundation')
     uses: ./.github/workflows/deploy-stack.yml
     with: { stack: foundation }
     permissions: { contents: read }
-    # Names alone: no value is known here. A called job is given a secret of its environment only if the caller names it.
+    # These secrets are empty here, but a called workflow receives its environment's secrets only if the caller lists them.
     secrets: &secrets
       HCP_PLAN_TOKEN: ${{ secrets.HCP_PLAN_TOKEN }}
       HCP_APPLY_TOKEN: ${{ secrets.HCP_APPLY_TOKEN }}
       CONSUL_HTTP_TOKEN: ${{ secrets.CONSUL_HTTP_TOKEN }}
       PLAN_KEY: ${{ secrets.PLAN_KEY }}
 
-  # Planned when what it depends on is deployed. One that failed or was refused holds up the next.
+  # A stack is planned after its dependencies are deployed. A failed or rejected stack blocks the following ones.
   data-plane:
     needs: foundation
     if: ${{ !cancelled() && !failure() && vars.GVFX_DEPLOY == 'on' && (github.event_name == 'push' || inputs.stack == 'data-plane') }}
@@ -46,7 +48,7 @@ jobs:
     permissions: { contents: read }
     secrets: *secrets
 
-  # A person's, always: it may never follow from a push.
+  # The cutover stack is deployed only manually, never by a push.
   cutover:
     if: vars.GVFX_DEPLOY == 'on' && inputs.stack == 'cutover'
     uses: ./.github/workflows/deploy-stack.yml

@@ -1,4 +1,5 @@
-# What a pull request would do, in words, in one comment. docs/guides/review.md: what has to be set up, and whose rights each job has.
+# Summarizes a pull request's infrastructure changes in one comment.
+# docs/guides/review.md covers the setup and each job's permissions.
 name: diff
 on: pull_request
 permissions: {}
@@ -10,7 +11,7 @@ env:
   CHECKPOINT_DISABLE: "1"
 
 jobs:
-  # Needs no credential: both revisions are synthesized, and their texts compared.
+  # Finds the changed stacks by synthesizing both revisions and comparing the output. Needs no credentials.
   touched:
     if: vars.GVFX_REVIEW == 'on'
     runs-on: ubuntu-24.04
@@ -21,7 +22,7 @@ jobs:
       open: ${{ steps.touched.outputs.open }}
       protected: ${{ steps.touched.outputs.protected }}
     steps:
-      # The merge of the pull request. Its first parent is the base that it was merged with; the event names an older one.
+      # Check out the pull request's merge commit. Its first parent is the actual base; the base in the event can be older.
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false, fetch-depth: 2 }
       - uses: ./.github/actions/set-up
@@ -35,14 +36,14 @@ jobs:
       - id: touched
         run: |
           touched() { npm run --silent gvfx -- review touched before/cdktf.out cdktf.out --of "$1"; }
-          # Each by itself: a failure within echo would be an empty answer.
+          # Assign each result separately, because a failure inside an argument would silently yield an empty value.
           all=$(touched foundation,data-plane,app,cutover)
           open=$(touched data-plane,app)
           protected=$(touched foundation,cutover)
           printf '%s\n' "all=$all" "open=$open" "protected=$protected" | tee -a "$GITHUB_OUTPUT"
 
-  # Runs what somebody wrote, with an identity that can change nothing and read no secret: Nomad's reader token, the states of
-  # data-plane and app, which hold none, and a way to Nomad's API alone. A fork's pull request is not given it.
+  # Runs unreviewed code, so its identity can change nothing and read no secrets. It has Nomad's reader token, the
+  # secret-free states of data-plane and app, and network access to Nomad's API only. Pull requests from forks are skipped.
   plan:
     needs: touched
     if: needs.touched.outputs.open != '[]' && github.event.pull_request.head.repo.full_name == github.repository
@@ -54,13 +55,13 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: ./.github/actions/set-up
-      # Logs in by GitHub's own identity token, as an ephemeral node with the environment file's tailnet.reviewTag.
+      # Joins the tailnet with GitHub's OIDC token, as an ephemeral node with the environment file's tailnet.reviewTag.
       - uses: tailscale/github-action@780049a30b6ff5c378a9e7b389d15ece7a204888 # v4.1.3
         with:
           oauth-client-id: ${{ vars.TAILSCALE_CLIENT_ID }}
           audience: ${{ vars.TAILSCALE_AUDIENCE }}
           tags: ${{ vars.TAILSCALE_REVIEW_TAG }}
-      # Status 2: there are changes. Every other one but 0 is a failure, of which the comment tells too.
+      # Exit code 2 means that there are changes. Any other non-zero code is a failure, which the comment also reports.
       - run: |
           read -ra stacks <<<"$STACKS"
           npm run --silent gvfx -- diff "${stacks[@]}" --json >open.json || test $? = 2
@@ -68,14 +69,14 @@ jobs:
           STACKS: ${{ join(fromJSON(needs.touched.outputs.open), ' ') }}
           NOMAD_TOKEN: ${{ secrets.NOMAD_READER_TOKEN }}
           TFE_TOKEN: ${{ secrets.HCP_STATE_READER_TOKEN }}
-          # Planned here, by the reader: a run in HCP Terraform would have the deployer's token.
+          # Plan on this runner with the reader token. A remote run in HCP Terraform would have the deployer's token.
           TF_FORCE_LOCAL_BACKEND: "1"
       - if: success() || failure()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: { name: plan-open, path: open.json, retention-days: 31 }
 
-  # Refreshing ACL objects needs the rights of a deploy: planned once somebody has approved, on a runner of one's own. Whoever
-  # approves lets this revision's code have these rights: they read it first.
+  # Refreshing ACL objects needs deploy permissions, so these stacks are planned only after approval, on a self-hosted
+  # runner. Approval grants those permissions to this revision's code, so the reviewer must read it first.
   plan-protected:
     needs: touched
     if: needs.touched.outputs.protected != '[]' && github.event.pull_request.head.repo.full_name == github.repository
@@ -97,7 +98,8 @@ jobs:
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: { name: plan-protected, path: protected.json }
 
-  # The only jobs that may write to the pull request have no other credential. This one does not wait for the approval.
+  # Posts the comment without waiting for approval.
+  # Only the comment jobs may write to the pull request, and they have no other credentials.
   comment:
     needs: [touched, plan]
     if: ${{ !cancelled() && needs.touched.result == 'success' && github.event.pull_request.head.repo.full_name == github.repository }}
@@ -110,7 +112,7 @@ jobs:
       - uses: ./.github/actions/comment
         with: { stacks: "${{ needs.touched.outputs.all }}" }
 
-  # The same comment again, now with what was approved.
+  # Updates the comment with the plans of the protected stacks, once they were approved.
   comment-protected:
     needs: [touched, plan, plan-protected, comment]
     if: ${{ !cancelled() && (needs.plan-protected.result == 'success' || needs.plan-protected.result == 'failure') }}

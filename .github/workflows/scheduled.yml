@@ -24,7 +24,8 @@ jobs:
         run: git clone --depth 1 -- "${GVFX_APP_REPOSITORY:?set this repository variable to the clone URL of the app}" "$RUNNER_TEMP/app"
         env:
           GVFX_APP_REPOSITORY: ${{ vars.GVFX_APP_REPOSITORY }}
-      # As root: the containment tests create PID namespaces. With GVFX_APP_SOURCE, a lab runs the app instead of its doubles.
+      # Run as root, because the containment tests create PID namespaces.
+      # With GVFX_APP_SOURCE, a lab runs the app instead of its doubles.
       - run: sudo env "PATH=$PATH" CI=true CHECKPOINT_DISABLE=1 ${APP:+"GVFX_APP_SOURCE=$APP"} node .ci/run-tests.cjs "$SET"
         env:
           SET: ${{ matrix.set }}

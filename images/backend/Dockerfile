@@ -1,23 +1,23 @@
 # tv-goldviewfx-backend: the API and the worker, built from a checkout of the app.
 #   node images/build.mjs --source <checkout> --only backend --tag <tag>
-# The jobs name the command: `bun run src/api/server.ts` or `bun run src/jobs/worker.ts`.
+# Each Nomad job sets its command: `bun run src/api/server.ts` or `bun run src/jobs/worker.ts`.
 ARG BUN_IMAGE=oven/bun:1-debian
-# The same image, for the stages that download: build.mjs --ca-file gives one that trusts a proxy's own authority.
+# Base image of the download stages. `build.mjs --ca-file` substitutes one that trusts a proxy's CA.
 ARG BUN_BUILD_IMAGE=oven/bun:1-debian
 
 FROM ${BUN_BUILD_IMAGE} AS dependencies
 WORKDIR /workspace
-# Manifests first: an image of a changed source reuses the layer of the packages.
+# Copy the manifests first, so that a source change reuses the cached package layer.
 COPY package.json bun.lock ./
 COPY backend/package.json backend/
 COPY frontend/package.json frontend/
 COPY packages/shared/package.json packages/shared/
-# The lock file is the whole workspace's; what is installed is the backend's part of it.
+# The lock file covers the whole workspace, but only the backend's dependencies are installed.
 RUN bun install --frozen-lockfile --production --ignore-scripts --linker hoisted --filter tv-goldviewfx-backend \
-    # Packages of which the backend needs another version than the rest have a folder of their own.
+    # backend/node_modules holds the packages whose version differs from the rest of the workspace.
     && mkdir -p backend/node_modules /packages/app \
     && mv node_modules /packages/node_modules && mv backend/node_modules /packages/app/node_modules \
-    # With today's dates, the same packages would be another layer tomorrow.
+    # Use fixed timestamps, so that identical packages always produce an identical layer.
     && find /packages -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${BUN_BUILD_IMAGE} AS source
@@ -25,21 +25,21 @@ COPY tsconfig.base.json /source/
 COPY backend/package.json backend/tsconfig.json /source/app/
 COPY backend/scripts /source/app/scripts
 COPY backend/src /source/app/src
-# File dates and rights differ between checkouts (clone time, umask). Here they become the same.
+# Normalize timestamps and permissions, which differ between checkouts (clone time, umask).
 RUN chmod -R u=rwX,go=rX /source && find /source -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${BUN_IMAGE}
-# HOME: Bun and the app's clients write caches there, and the user has no other folder.
+# Bun and the app's clients write caches to HOME, and /tmp is the user's only writable directory.
 ENV NODE_ENV=production HOME=/tmp
-# Node's search path does the rest: /app/node_modules is looked at before /node_modules.
+# Module resolution searches /app/node_modules before /node_modules, so the backend's own versions take precedence.
 COPY --from=dependencies /packages/ /
 COPY --from=source /source/ /
 WORKDIR /app
-# oven/bun's own user, as a number: from a name the engine cannot tell that it is not root.
+# oven/bun's own user, given by UID, because the container engine cannot verify from a name that it is not root.
 USER 1000:1000
 EXPOSE 8787
 CMD ["bun", "run", "src/api/server.ts"]
-# Last, since they change with every commit: the layers above stay the same.
+# The labels come last because they change with every commit, which would invalidate any later layer.
 ARG REVISION=unknown
 ARG SOURCE=https://github.com/nkgotcode/tv-goldviewfx
 LABEL org.opencontainers.image.title=tv-goldviewfx-backend \

@@ -4,18 +4,18 @@
 # must hold no secret. The proxy's API_TOKEN is given to the running container.
 ARG BUN_IMAGE=oven/bun:1-debian
 ARG NODE_IMAGE=node:22-bookworm-slim
-# The same images, for the stages that download: build.mjs --ca-file gives ones that trust a proxy's own authority.
+# Base images of the download stages. `build.mjs --ca-file` substitutes ones that trust a proxy's CA.
 ARG BUN_BUILD_IMAGE=oven/bun:1-debian
 ARG NODE_BUILD_IMAGE=node:22-bookworm-slim
 
 FROM ${BUN_BUILD_IMAGE} AS dependencies
 WORKDIR /workspace
-# Manifests first: an image of a changed source reuses the layer of the packages.
+# Copy the manifests first, so that a source change reuses the cached package layer.
 COPY package.json bun.lock ./
 COPY backend/package.json backend/
 COPY frontend/package.json frontend/
 COPY packages/shared/package.json packages/shared/
-# The app asks for "latest" of Next.js and React; the lock file has the versions.
+# The app depends on "latest" for Next.js and React, so only the lock file pins their versions.
 RUN bun install --frozen-lockfile --linker hoisted --filter tv-goldviewfx-frontend \
     && mkdir -p frontend/node_modules
 
@@ -43,13 +43,13 @@ RUN case "$FONTS" in google) exit 0 ;; system) ;; *) echo "FONTS is $FONTS. Fix:
 # Without the catalog the pages would show the app's built-in pairs, without any error.
 RUN test -n "$NEXT_PUBLIC_MARKET_GOLD_PAIRS" && test -n "$NEXT_PUBLIC_MARKET_CRYPTO_PAIRS" \
     || { echo "NEXT_PUBLIC_MARKET_GOLD_PAIRS and NEXT_PUBLIC_MARKET_CRYPTO_PAIRS must be given as build arguments (contracts/markets.ts)" >&2; exit 1; } \
-    # A developer's own settings: Next.js would inline their NEXT_PUBLIC_*, a token among them.
+    # Remove a developer's env files. Next.js would inline their NEXT_PUBLIC_* values, including a token.
     && rm -f .env* \
     && REVISION="$REVISION" node ../node_modules/next/dist/bin/next build \
     && mkdir -p public /out/app/frontend/.next \
-    # What `next build` leaves for a server of its own (output: "standalone"): its server.js is what `next start` is otherwise.
+    # Collect the standalone output of `next build`. Its server.js replaces `next start`.
     && cp -a .next/standalone/. /out/app/ && cp -a .next/static /out/app/frontend/.next/static && cp -a public /out/app/frontend/public \
-    # With today's dates, the same files would be another layer tomorrow.
+    # Use fixed timestamps, so that identical files always produce an identical layer.
     && find /out -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${NODE_IMAGE}
@@ -59,7 +59,7 @@ WORKDIR /app/frontend
 USER 1000:1000
 EXPOSE 3000
 CMD ["node", "server.js"]
-# Last, since they change with every commit: the layers above stay the same.
+# The labels come last because they change with every commit, which would invalidate any later layer.
 ARG REVISION=unknown
 ARG SOURCE=https://github.com/nkgotcode/tv-goldviewfx
 LABEL org.opencontainers.image.title=tv-goldviewfx-frontend \

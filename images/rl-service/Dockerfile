@@ -1,14 +1,15 @@
 # tv-goldviewfx-rl-service: Python 3.12 with the packages of the app's uv.lock, built from a checkout of the app.
 #   node images/build.mjs --source <checkout> --only rl-service --tag <tag>
 ARG PYTHON_IMAGE=python:3.12-slim-bookworm
-# The same image, for the stages that download: build.mjs --ca-file gives one that trusts a proxy's own authority.
+# Base image of the download stages. `build.mjs --ca-file` substitutes one that trusts a proxy's CA.
 ARG PYTHON_BUILD_IMAGE=python:3.12-slim-bookworm
 
 FROM ${PYTHON_BUILD_IMAGE} AS packages
 ARG UV_VERSION=0.13.9
 RUN pip install --no-cache-dir --root-user-action ignore "uv==${UV_VERSION}"
-# The image's own Python, in an environment that is copied as it is. Compiled now, since the user that runs it may not write there.
-# Compiled files go by a hash: with their sources' dates, they would be void once the dates are set below.
+# Build a virtual environment on the image's Python, to be copied unchanged.
+# Compile bytecode now, because the runtime user cannot write there.
+# Use hash-based .pyc files, because resetting the timestamps below would invalidate timestamp-based ones.
 ENV UV_PYTHON_DOWNLOADS=never UV_PYTHON_PREFERENCE=only-system UV_PROJECT_ENVIRONMENT=/opt/venv UV_LINK_MODE=copy UV_COMPILE_BYTECODE=1 UV_NO_CACHE=1 PYC_INVALIDATION_MODE=UNCHECKED_HASH
 WORKDIR /workspace
 COPY backend/rl-service/pyproject.toml backend/rl-service/uv.lock ./
@@ -25,22 +26,22 @@ RUN case "$TORCH" in locked) exit 0 ;; cpu) ;; *) echo "TORCH is $TORCH. Fix: us
       'records = asyncio.run(rattler.solve(["conda-forge"], specs, virtual_packages=rattler.VirtualPackage.detect()))' \
       'asyncio.run(rattler.install(records, "/opt/venv", show_progress=False))' | XDG_CACHE_HOME=/tmp/cache python - \
     && rm -rf /tmp/cache /opt/venv/include
-# "ml" is PyTorch and the backtester; without them the service does not start, or its /health is 503.
+# The "ml" extra contains PyTorch and the backtester. Without them, the service does not start, or its /health is 503.
 ARG UV_SYNC_ARGS="--extra ml"
 RUN if [ "$TORCH" = cpu ]; then \
       uv export --quiet --frozen --no-dev --no-emit-project --prune torch $UV_SYNC_ARGS --output-file requirements.txt \
       && uv pip install --python /opt/venv/bin/python --no-deps --require-hashes --requirements requirements.txt; \
     else uv sync --frozen --no-dev --no-install-project $UV_SYNC_ARGS; fi \
-    # With today's dates, the same packages would be another layer tomorrow.
+    # Use fixed timestamps, so that identical packages always produce an identical layer.
     && find /opt/venv -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${PYTHON_BUILD_IMAGE} AS source
 COPY backend/rl-service/src /source/app/src
-# File dates and rights differ between checkouts (clone time, umask). Here they become the same.
+# Normalize timestamps and permissions, which differ between checkouts (clone time, umask).
 RUN chmod -R u=rwX,go=rX /source && find /source -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${PYTHON_IMAGE}
-# HOME: caches of the libraries; the user has no other folder.
+# The libraries write caches to HOME, and /tmp is the user's only writable directory.
 ENV PATH=/opt/venv/bin:$PATH PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1 HOME=/tmp
 COPY --from=packages /opt/venv /opt/venv
 COPY --from=source /source/ /
@@ -48,7 +49,7 @@ WORKDIR /app/src
 USER 1000:1000
 EXPOSE 9101
 CMD ["uvicorn", "server:app", "--host", "0.0.0.0", "--port", "9101"]
-# Last, since they change with every commit: the layers above stay the same.
+# The labels come last because they change with every commit, which would invalidate any later layer.
 ARG REVISION=unknown
 ARG SOURCE=https://github.com/nkgotcode/tv-goldviewfx
 LABEL org.opencontainers.image.title=tv-goldviewfx-rl-service \

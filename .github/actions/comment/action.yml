@@ -7,7 +7,8 @@ runs:
   steps:
     - uses: ./.github/actions/set-up
       with: { terraform: "false" }
-    # Merged: a single artifact has no folder of its own, whatever its name, and two have.
+    # Merge the artifacts into one folder.
+    # Otherwise the paths would depend on their number: only multiple artifacts get subfolders.
     - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
       with: { pattern: "plan-*", path: plans, merge-multiple: true }
     - shell: bash

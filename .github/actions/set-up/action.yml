@@ -9,7 +9,7 @@ runs:
       with: { node-version: 20, cache: npm }
     - if: inputs.terraform == 'true'
       uses: hashicorp/setup-terraform@dfe3c3f87815947d99a8997f908cb6525fc44e9e # v4.0.1
-      # Its wrapper hides exit statuses and repeats what Terraform says.
+      # Disable the action's wrapper, which hides exit codes and duplicates Terraform's output.
       with: { terraform_version: 1.11.4, terraform_wrapper: false }
     - run: npm ci --no-audit --no-fund
       shell: bash
