@@ -61,7 +61,7 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /** Gateway settings. If omitted, only the dashboard's built-in origins may write. */
+  /** If omitted, only the dashboard's built-in origins may write. */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
