@@ -1,10 +1,11 @@
 #!/usr/bin/env node
 /**
- * Provider bindings for vultr and tailscale, which have no prebuilt package.
+ * Generates the provider bindings for vultr and tailscale, which have no prebuilt package.
  *
- *   node scripts/build/bindings.mjs             committed schemas -> bindings/, offline
- *   node scripts/build/bindings.mjs --check     the same, compared only: exit 1 and a list of the files that differ
- *   node scripts/build/bindings.mjs --schemas   real providers -> bindings/schemas/ first, by terraform (add --check: compare only)
+ *   node scripts/build/bindings.mjs             generates bindings/ from the committed schemas, offline
+ *   node scripts/build/bindings.mjs --check     writes nothing, and lists the files that differ
+ *   node scripts/build/bindings.mjs --schemas   first extracts bindings/schemas/ from the real providers, with
+ *                                               Terraform; add --check to compare only
  *
  * Exit codes: 0 done or no difference, 1 --check found differences, 2 could not run.
  */
@@ -25,7 +26,7 @@ export async function main(argv, root = repository) {
       args: argv,
       options: { check: { type: "boolean", default: false }, schemas: { type: "boolean", default: false } },
     }).values;
-    // cdktf and terraform both phone home to the same service; this switches both off.
+    // Disables the HashiCorp Checkpoint requests of both cdktf and Terraform.
     process.env.CHECKPOINT_DISABLE = "1";
     return await run(join(root, "bindings"), { check, schemas });
   } catch (error) {
@@ -52,7 +53,7 @@ async function run(bindings, { check, schemas }) {
   return check && changes.length > 0 ? 1 : 0;
 }
 
-/** One line a file that differs (--check) or was brought up to date, then the verdict. */
+/** Prints one line for each file that differs (--check) or was updated, then a summary. */
 function report({ check, schemas, count, changes }) {
   const done = { missing: "added", changed: "changed", stale: "removed" };
   for (const { path, state } of changes) console.log(`${(check ? state : done[state]).padEnd(8)} ${path}`);

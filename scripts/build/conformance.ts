@@ -1,6 +1,7 @@
 /**
- * `npm run conformance -- convex --url <address> --admin-key <key>`: does to a Convex what the platform does to one, and says
- * where it behaves otherwise. CI runs the same against the lab's double, so a difference is a fault of the double.
+ * `npm run conformance -- convex --url <address> --admin-key <key>`: runs the platform's Convex operations against an
+ * instance, and reports unexpected behavior. CI runs the same checks against the lab's test double, so a failure on a
+ * real instance means that the test double is inaccurate.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 
-/** Lowest first. A layer imports only those before it. */
+/** The layers of scripts/, lowest first. A layer may import only those before it. */
 const LAYERS = [
   "bundle",
   "command",
@@ -29,7 +29,10 @@ const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
 
 /** @typedef {{ filename: string, report(problem: { node: object, message: string }): void }} RuleContext */
 
-/** @param {string} path @returns {string} its folder or file directly below scripts/; empty outside of scripts/ */
+/**
+ * @param {string} path
+ * @returns {string} the path's layer: its folder or file directly below scripts/, or "" outside scripts/
+ */
 const findLayer = (path) => relative(SCRIPTS, path).split(sep)[0].split(".")[0];
 
 /** @param {string} from @param {string} to @returns {string | undefined} */
@@ -65,7 +68,7 @@ function checkImports(context) {
 
 /** @param {RuleContext} context @returns {object} the visitor */
 function checkApiPaths(context) {
-  // build/ holds the runbooks' text and the benchmarks' own servers.
+  // build/ is exempt: it contains runbook text, and benchmarks that call the servers they start.
   if (["", "systems", "build"].includes(findLayer(context.filename))) return {};
   /** @param {object} node @param {unknown} text */
   const check = (node, text) => {

@@ -45,14 +45,15 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
           write(file);
         }
         if (!hcl) return;
-        // The committed HCL is production's.
+        // The HCL files in deploy/nomad are committed and belong to production, so other environments use a separate
+        // folder.
         const hclFolder = chosen ?? (env.name === DEFAULT_ENVIRONMENT ? JOB_FOLDER : `${JOB_FOLDER}.${env.name}`);
         mkdirSync(hclFolder, { recursive: true });
         const references = collectFileReferences(hclFolder);
         for (const job of jobs) {
           const file = join(hclFolder, `${job.ID}.nomad.hcl`);
           writeFileSync(file, renderJobHcl(job, references));
-          // Not on standard output: scripts pass those paths to `nomad job run -json`.
+          // Keep HCL paths off standard output: scripts pass the paths printed there to `nomad job run -json`.
           say(file);
         }
       }),

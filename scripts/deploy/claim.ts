@@ -1,17 +1,18 @@
-/** The claim that a deploy holds while Terraform applies. */
+/** Holds a claim (the lock that excludes conflicting procedures) while Terraform applies a stack. */
 import { claimForDeploy, openStoredClaims, type ClaimContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 
-/** Runs `apply` under a claim. `apply` passes each line of Terraform's output to `onLine`. */
+/** Runs `apply` while holding the deploy's claim. `apply` passes each line of Terraform's output to `onLine`. */
 export type UnderClaim = (stack: string, apply: (onLine: (line: string) => void) => Promise<void>) => Promise<void>;
 
 export function underDeployClaim(task: ClaimContext): UnderClaim {
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
-      // Stopping Terraform would leave a half-applied stack, and this deploy may be what brings Consul back.
+      // If the claim is lost, only warn: stopping Terraform would leave a half-applied stack, and this deploy may be
+      // restoring Consul.
       claim?.lost.addEventListener("abort", () =>
         task.logError(
           "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
@@ -21,7 +22,10 @@ export function underDeployClaim(task: ClaimContext): UnderClaim {
     });
 }
 
-/** Declares a downtime only while Terraform replaces the worker or a data-plane job: the rest of a rollout can take much longer. */
+/**
+ * Returns a handler for Terraform's output that declares a downtime only while the worker or a data-plane job is being
+ * replaced. The rest of a rollout can take much longer.
+ */
 export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
   const restarting = new Set<string>();
   return (line) => {
@@ -35,7 +39,10 @@ export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDownti
   };
 }
 
-/** Refuses before anything is planned. Unreadable claims are reported later, when the claim is taken. */
+/**
+ * Throws before planning if a restore's claim blocks these stacks. A failure to read the claims is reported later, when
+ * the deploy acquires its claim.
+ */
 export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
     const claims = openStoredClaims(connection);

@@ -1,4 +1,7 @@
-/** `gvfx deploy`: the whole first deploy, or stacks one after the other. Each plan is described, confirmed, and applied exactly. */
+/**
+ * `gvfx deploy`: runs the complete first deploy, or deploys stacks in order. Each plan is summarized, confirmed, and
+ * applied exactly as shown.
+ */
 import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
@@ -34,11 +37,13 @@ export interface DeployDependencies
     Pick<GivenDependencies, "prompt">,
     Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
     Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
-  /** From the registry, because health/ is a higher layer. */
+  /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
   readonly checkHealth: CheckHealth;
-  /** Undefined where no operator can be asked. @default the terminal, where there is one */
+  /**
+   * Prompts the operator. Set it to undefined to disable prompts. @default a terminal prompt if standard input is a TTY
+   */
   readonly ask?: DeployStacksOptions["ask"];
-  /** @default the environment's */
+  /** Creates the Terraform client. @default `new Terraform(env)` */
   readonly terraform?: (env: Environment) => Terraform;
 }
 
@@ -134,14 +139,18 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
   await refuseVaultConflicts(connection);
   await approveNodeLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
-    // The CA file follows a complete foundation. After that, a pipeline without SSH access must still deploy.
+    // The CA file exists only after foundation was fully deployed. From then on, a pipeline without SSH access must be
+    // able to deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))
       return `the nodes were not checked for an adoption: ${error.message}`;
     throw error;
   });
 }
 
-/** A deploy of data-plane alone needs no SSH access: without a permit, the jobs refuse an empty volume themselves. */
+/**
+ * Permits the volumes' first boot. Throws only for a lost volume, so that deploying data-plane alone needs no SSH
+ * access: without a permit, the jobs refuse an empty volume themselves.
+ */
 async function tryFirstBoot(env: Environment, volumes: VolumeSystems, write: (text: string) => void): Promise<void> {
   try {
     write(await permitFirstBoot(env, volumes));

@@ -1,4 +1,4 @@
-/** What has to be deployed before a stack. */
+/** Checks that the stacks that a stack depends on are deployed and up to date. */
 import type { Environment } from "../../environments/schema";
 import { failedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
@@ -6,13 +6,16 @@ import { planFile, withPlans } from "./diff/planned";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 
 export interface Dependencies {
-  /** Why the stack cannot be deployed now, a sentence each. */
+  /** Reasons why the stack cannot be deployed now, one sentence each. */
   readonly refused: readonly string[];
-  /** What an operator should know, and may go on with. */
+  /** Warnings that do not block the deploy. */
   readonly notes: readonly string[];
 }
 
-/** @param before stacks that the stack depends on, and that this command does not deploy first */
+/**
+ * Plans the prerequisite stacks, and reports those that are not deployed or have pending changes.
+ * @param before the prerequisite stacks that this command does not deploy first
+ */
 export async function lookAtDependencies(
   env: Environment,
   before: readonly StackId[],
@@ -55,12 +58,15 @@ async function lookAt(
   }
 }
 
-/** A job that runs gets another version: what comes after it works with either. Identities, policies and switches it looks up by name. */
+/**
+ * Returns whether a change only updates an existing job or variable. Later stacks work with either version, whereas
+ * they need the identities, policies and switches that they reference by name.
+ */
 function isRollout({ type, action }: PlannedChange): boolean {
   return action === "update" && (type === "nomad_job" || type === "nomad_variable");
 }
 
-/** Enough to know them by; a first deploy has hundreds. */
+/** Maximum number of resource addresses in a message. A first deploy has hundreds. */
 const SHOWN = 5;
 
 function addresses(changes: readonly PlannedChange[]): string {

@@ -1,4 +1,4 @@
-/** One stack, deployed: what its plan says, that very plan and nothing else. `gvfx deploy`, the lab and the pipeline all do it here. */
+/** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
 import { planFile, withPlans } from "./diff/planned";
@@ -9,20 +9,29 @@ import { followDeployments } from "./follow";
 
 export interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
-  /** A plan that was looked at before. @default it is planned now */
+  /** Path of a saved plan that was already reviewed. @default a new plan is created */
   readonly reviewed?: string;
-  /** Is shown the plan, as `terraform show -json` has it. @returns whether to go on. @default always */
+  /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
-  /** @default no claim: `lab up` creates Consul itself, and applies stacks in parallel */
+  /**
+   * Holds a claim during the apply. @default no claim, because `lab up` creates Consul itself and applies stacks in
+   * parallel
+   */
   readonly underClaim?: UnderClaim;
   readonly say: (line: string) => void;
-  /** Aborted, Terraform ends what it has begun and begins nothing more. @default an interrupt at the terminal does that */
+  /**
+   * On abort, Terraform finishes its running operations and starts no new ones. @default only a terminal interrupt
+   * stops it
+   */
   readonly signal?: AbortSignal;
 }
 
 export type Deployed = "unchanged" | "declined" | "deployed";
 
-/** @throws Error that says what failed, and why Nomad did not take a job */
+/**
+ * Plans a stack (or loads its reviewed plan), confirms the plan and applies it.
+ * @throws Error that states what failed, including why Nomad rejected a job
+ */
 export async function deployStack(env: Environment, stack: AnyStackId, options: DeployOptions): Promise<Deployed> {
   const { terraform, reviewed } = options;
   if (reviewed !== undefined) return applied(env, stack, await terraform.show(stack, reviewed), reviewed, options);
@@ -49,14 +58,14 @@ async function applied(
   if (!(await confirm(plan))) return "declined";
   const jobs = jobsOf(stack, plan);
   const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
-  // Outputs are for programs, which ask Terraform for them.
+  // Hide the "Outputs:" section: outputs are meant for programs, which read them with `terraform output`.
   let ended = false;
   const onLine = (line: string): void => {
     ended ||= line === "Outputs:";
     if (!ended && tells(line, nomad !== undefined)) say(line);
   };
   await underClaim(stack, async (track) => {
-    // Taking the claim can take seconds.
+    // Check for an interrupt here, because acquiring the claim can take seconds.
     if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
     const following = nomad && followDeployments(nomad, jobs, Date.now(), say);
     try {
@@ -74,7 +83,7 @@ async function applied(
   return "deployed";
 }
 
-/** Jobs that a plan deploys. */
+/** Lists the Nomad jobs that a plan creates, updates or replaces. */
 export function jobsOf(stack: string, plan: unknown): string[] {
   return readPlan(stack, plan).changes.flatMap(({ type, address, action }) =>
     type === "nomad_job" && ["create", "update", "replace"].includes(action)
@@ -83,7 +92,10 @@ export function jobsOf(stack: string, plan: unknown): string[] {
   );
 }
 
-/** Of a job that is followed, Terraform's "Still modifying…" says less than Nomad. */
+/**
+ * Returns whether to print a line of Terraform's output. Drops blank lines, and a job's "Still modifying…" lines while
+ * Nomad's more detailed progress is shown.
+ */
 function tells(line: string, followed: boolean): boolean {
   return line !== "" && !(followed && /^nomad_job\.\S+: Still /.test(line));
 }

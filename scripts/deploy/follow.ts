@@ -1,18 +1,19 @@
-/** How a job's deployment goes, as Nomad sees it, while Terraform waits for its end. */
+/** Prints the progress of Nomad deployments while Terraform waits for them to finish. */
 import type { NomadApi } from "../systems/nomad/api";
 import type { Deployment } from "../systems/nomad/schemas";
 
-/** Long enough that three servers are not asked without end, short enough that a person sees it move. */
+/** Long enough to keep the load on the three Nomad servers low, and short enough for the operator to see progress. */
 const LOOK_EVERY_MS = 2_000;
 
 export interface Following {
-  /** Ends the looks. */
+  /** Stops polling. */
   stop(): void;
 }
 
 /**
- * Says each job's deployment when it has changed. What cannot be read is not said: Terraform tells the end.
- * @param began milliseconds since 1970; an older deployment is another deploy's
+ * Polls each job's latest deployment, and prints its progress when it changes. Read errors are ignored, because
+ * Terraform reports the final result.
+ * @param began start of this deploy, in Unix milliseconds. Older deployments are ignored.
  */
 export function followDeployments(
   nomad: NomadApi,
@@ -33,7 +34,7 @@ export function followDeployments(
   return { stop: () => clearInterval(timer) };
 }
 
-/** "1 of 2 healthy, a canary first: Deployment is running". */
+/** Formats a deployment's progress, such as "1 of 2 healthy (Deployment is running)". */
 function formatProgress({ StatusDescription, TaskGroups }: Deployment): string {
   const groups = Object.values(TaskGroups ?? {}).map(
     ({ DesiredCanaries, Promoted, DesiredTotal, HealthyAllocs, UnhealthyAllocs }) => {

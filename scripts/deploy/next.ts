@@ -1,4 +1,4 @@
-/** What is to be done once, after the first deploy of a stack. */
+/** The one-time steps that the operator takes after a stack's first deploy. */
 import type { Environment } from "../../environments/schema";
 import { gvfxFor } from "../command/invocation";
 import type { StackId } from "../systems/terraform/terraform";
@@ -6,7 +6,10 @@ import type { StackId } from "../systems/terraform/terraform";
 export const RESET_INITIALIZE =
   "set dataPlane.initializeEmptyVolumes to false: from now on, an empty volume means lost data";
 
-/** A deploy of foundation that a node refused leaves keys and certificates in the state, but nothing in Nomad. */
+/**
+ * Returns whether a stack has never been deployed. Foundation counts only once it has Nomad resources, because a deploy
+ * that a node refused already leaves keys and certificates in the state.
+ */
 export function isFirstDeploy(stack: StackId, deployed: readonly string[]): boolean {
   return stack === "foundation" ? !deployed.some((address) => address.startsWith("nomad_")) : deployed.length === 0;
 }

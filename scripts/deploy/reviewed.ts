@@ -1,20 +1,22 @@
-/** A saved plan that an operator reviewed. It is deployed only if it was made from the stack as it is now. */
+/** Verifies that a reviewed plan file was created from the stack's current configuration before it is deployed. */
 import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { fromBufferPromise } from "yauzl";
 import { parseJson } from "../command/json";
 
-/** Terraform keeps the configuration that it planned in the plan, the root module's files in this folder. */
+/** Path of the root module's configuration inside a Terraform plan file, which is a zip archive. */
 const CONFIGURATION = "tfconfig/m-/cdk.tf.json";
 
 /**
- * @param stackText text of the synthesized stack
- * @param gvfx how it is typed for this environment
- * @throws Error when the file is no plan, or is one of another stack, environment or revision
+ * Checks that a saved plan was created from the current synthesized stack.
+ * @param stackText the content of the stack's cdk.tf.json
+ * @param gvfx the CLI invocation for this environment, for error messages
+ * @throws Error if the file is not a plan, or is a plan of another stack, environment or revision
  */
 export async function mustBePlanOf(stack: string, stackText: string, file: string, gvfx: string): Promise<void> {
   const content = readFileSync(file);
-  // In HCP Terraform a saved plan only names a run, and the run's workspace knows its configuration.
+  // With HCP Terraform, a saved plan contains only a run id. The configuration is in the workspace, so it cannot be
+  // compared here.
   const { run_id: run } = (parseJson(content.toString("utf8")) ?? {}) as { readonly run_id?: unknown };
   if (typeof run === "string") return;
   const planned = await configurationIn(content).catch((error: Error) => {

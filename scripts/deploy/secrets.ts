@@ -1,11 +1,14 @@
-/** Jobs that would wait for a secret which the secret store does not have: their deployment could only fail, minutes later. */
+/**
+ * Finds jobs whose secrets are missing from the secret store. Their deployment would otherwise wait for minutes and
+ * then fail.
+ */
 import { needsOf, readPaths, stateOf, type AtPath } from "../keys/secrets/state";
 import type { Connection } from "../systems/connection";
 import { MissingCredential } from "../systems/credentials";
 
 /**
- * @param jobs that are about to be deployed
- * @returns a sentence a job; none where no valid token for the store is at hand
+ * Describes the missing secrets, one sentence per job. Returns nothing if there is no valid token for the secret store.
+ * @param jobs the jobs that are about to be deployed
  */
 export async function lackedSecrets(connection: Connection, jobs: readonly string[]): Promise<string[]> {
   const paths = jobs.length === 0 ? undefined : await readPathsIfCredentialed(connection);
@@ -16,7 +19,10 @@ export async function lackedSecrets(connection: Connection, jobs: readonly strin
   });
 }
 
-/** These stacks deploy without a token for the store, so an expired ~/.vault-token must not stop them. */
+/**
+ * Reads the secret store, or returns undefined without a valid token. These stacks deploy without such a token, so an
+ * expired ~/.vault-token must not block them.
+ */
 async function readPathsIfCredentialed(connection: Connection): Promise<ReadonlyMap<string, AtPath> | undefined> {
   try {
     return await readPaths(connection.secrets("read secrets"));

@@ -1,8 +1,11 @@
-/** Stacks as they are named on a command line. */
+/** Parses the stack names given on a command line. */
 import { STACK_IDS } from "../../contracts/stacks";
 import type { StackId } from "../systems/terraform/terraform";
 
-/** @returns in the order of their dependencies; all of them when none is named. @throws Error that says which there are */
+/**
+ * Returns the named stacks in dependency order, or all stacks if none is named.
+ * @throws Error for an unknown name, listing the valid ones
+ */
 export function stacksNamed(names: readonly string[]): StackId[] {
   const unknown = names.filter((name) => !(STACK_IDS as readonly string[]).includes(name));
   if (unknown.length > 0)

@@ -1,4 +1,4 @@
-/** Deploys several stacks, one after the other, each as far as the operator agrees. */
+/** Deploys several stacks in order, and stops at the first plan that the operator declines. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
@@ -26,28 +26,29 @@ import { mustBePlanOf } from "./reviewed";
 
 export interface DeployStacksOptions {
   readonly terraform: Terraform;
-  /** The stacks as the environment and its files say now. */
+  /** Synthesizes the stacks from the current environment and source files. */
   readonly synthesize: (env: Environment) => Promise<Synthesized>;
-  /** Missing secrets that jobs would wait for, one sentence for each job. */
+  /** Describes the missing secrets that the jobs would wait for, one sentence per job. */
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
   /** Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse. @default nothing */
   readonly reviewFoundation?: () => Promise<string | undefined>;
   /** Runs after the confirmation of a plan that creates a job with a data volume. @default nothing */
   readonly permitFirstBoot?: () => Promise<void>;
-  /** @default no question is asked */
+  /** Prompts the operator for confirmation. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;
   readonly underClaim?: UnderClaim;
-  /** Saved plan of the one stack, which an operator has reviewed. */
+  /** Path of a saved plan that an operator has reviewed. Valid only when deploying a single stack. */
   readonly reviewed?: string;
-  /** Deploy even if an earlier stack has changes of its own. */
+  /** Deploy even if an earlier stack has pending changes. */
   readonly alone: boolean;
   readonly write: (text: string) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * @returns whether all of them are as the environment says now
- * @throws Error that says why a stack was not deployed, and what helps
+ * Plans, confirms and applies each stack. Stops early after foundation's first deploy.
+ * @returns false if the operator declined a plan or interrupted the deploy
+ * @throws Error that states why a stack was not deployed, and the fix
  */
 export async function deployStacks(
   env: Environment,
@@ -61,20 +62,23 @@ export async function deployStacks(
     if (!(await planAndApply(env, stack, made, ids, options))) return false;
     if (!first || isDisposable(env)) continue;
     steps.push(...stepsAfterFirst(env, stack));
-    // The next stacks cannot be deployed before their secrets exist.
+    // Stop after foundation's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
   if (steps.length > 0) options.write(["Next:", ...steps.map((step) => `  ${step}`)].join("\n"));
   return true;
 }
 
-/** Like {@link deployStacks}, for a caller that knows what comes next. */
+/** Deploys one stack like {@link deployStacks}, but does not print the next steps. */
 export async function deployOneStack(env: Environment, stack: StackId, options: DeployStacksOptions): Promise<boolean> {
   const { made } = await prepare(env, stack, options);
   return planAndApply(env, stack, made, [stack], options);
 }
 
-/** Synthesizes, and refuses a lost state. */
+/**
+ * Synthesizes the stacks, and determines whether this is the stack's first deploy. Throws if its Terraform state is
+ * lost.
+ */
 async function prepare(
   env: Environment,
   stack: StackId,
@@ -155,7 +159,10 @@ async function planAndApply(
   }
 }
 
-/** A dangerous deploy needs the stack's name as an answer: a single key can be pressed by habit. */
+/**
+ * Asks for confirmation. A destructive deploy requires typing the stack's name, because "y" can be pressed out of
+ * habit.
+ */
 async function confirmed(
   stack: string,
   dangerous: boolean,

@@ -1,4 +1,4 @@
-// `npm run bench:data`: how fast a snapshot of Convex is checked, and in how much memory.
+// Entry point of `npm run bench:data`, which measures the speed and memory use of Convex snapshot validation.
 import bundle from "../../bundle.cjs";
 
 bundle.run("scripts/build/bench/data.ts");

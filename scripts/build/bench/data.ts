@@ -1,7 +1,8 @@
 /**
- * `npm run bench:data`: how fast a snapshot is checked, and how much memory that takes. Makes a data set of 1 GiB (or
- * the size that is given: `npm run bench:data -- 256MiB`) in a temporary folder, and checks and compares it in child
- * processes. Where bun is on PATH it also imports it into the double of Convex, exports it again, and compares both.
+ * `npm run bench:data`: measures the speed and memory use of snapshot validation. Generates a data set of 1 GiB (or of
+ * the given size: `npm run bench:data -- 256MiB`) in a temporary folder, then validates and compares it in child
+ * processes. If bun is on PATH, also imports it into the Convex test double, exports it, and compares the two
+ * snapshots.
  */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -23,21 +24,21 @@ import { diffSnapshots } from "../../data/snapshot/diff";
 import { validateSnapshot } from "../../data/snapshot/validate";
 import { request } from "../../systems/http";
 
-/** The issue's goals: validation, on two cores, and memory on our side. */
+/** Performance targets: validation throughput on two cores, and peak memory of the platform's own process. */
 const LEAST_MB_PER_SECOND = 150;
 const MOST_MEMORY_MB = 300;
 const MB = 1e6;
 
 interface Measured {
   readonly seconds: number;
-  /** Of all threads. */
+  /** CPU time summed over all threads. */
   readonly cpuSeconds: number;
-  /** Uncompressed, read. */
+  /** Uncompressed bytes read. */
   readonly bytes: number;
   readonly peakMb: number;
 }
 
-/** The double of Convex, on loopback and a folder of the bench. */
+/** Settings of the Convex test double, which listens on loopback and stores its data in the benchmark's folder. */
 const DOUBLE = {
   instance: "bench",
   secret: "0123456789abcdef".repeat(4),
@@ -45,7 +46,7 @@ const DOUBLE = {
   startsWithinMs: 30_000,
 } as const;
 
-/** Access to the double, as an operator's command has it to a Convex. */
+/** Returns the test double's address and admin key, in the form that the CLI's commands use. */
 function double(): ConvexAccess {
   const key = computeAdminKey(DOUBLE.instance, parseInstanceSecret(DOUBLE.secret));
   return {
@@ -62,7 +63,10 @@ async function sha256(path: string): Promise<string> {
   return hash.digest("hex");
 }
 
-/** What a child does: the work, and what it cost. */
+/**
+ * Operations that a child process can run and measure. Each returns the bytes that it read, or 0 if it does not count
+ * them.
+ */
 const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
   validate: async (path) => {
     const { tables, files, problems } = await validateSnapshot(path);
@@ -119,7 +123,7 @@ async function child(work: string, path: string): Promise<void> {
   process.stdout.write(JSON.stringify(measured));
 }
 
-/** In a process of its own, so its memory is its own. */
+/** Runs one operation in a child process, so that its peak memory is measured in isolation. */
 function measured(work: string, path: string): Measured {
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
@@ -130,7 +134,7 @@ function measured(work: string, path: string): Measured {
   return JSON.parse(stdout) as Measured;
 }
 
-/** Seconds of a plain SHA-256 over the file: what reading and hashing it cost at the least. */
+/** Returns the seconds that a plain SHA-256 of the file takes: the lower bound for reading and hashing it. */
 function plainHash(path: string): number {
   const script = `const h=require("crypto").createHash("sha256");const s=process.hrtime.bigint();require("fs").createReadStream(${JSON.stringify(path)},{highWaterMark:1<<20}).on("data",d=>h.update(d)).on("end",()=>console.log(Number(process.hrtime.bigint()-s)/1e9))`;
   return Number(spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout);
@@ -142,7 +146,7 @@ async function main(size: Size): Promise<void> {
     const path = join(folder, "snapshot.zip");
     await writeDataset(path, { seed: 1, bytes: size.bytes, progress: terminalProgress(process.stderr) });
     const hash = plainHash(path);
-    // The faster of two: the slower one measures what else the machine does.
+    // Keep the faster of two runs: the slower one reflects other load on the machine.
     const [validated] = [measured("validate", path), measured("validate", path)].sort((a, b) => a.seconds - b.seconds);
     const compared = measured("diff", path);
     const speed = validated.bytes / MB / validated.seconds;
@@ -169,7 +173,10 @@ function say(rows: readonly (readonly [what: string, figure: string, held: boole
   if (rows.some(([, , held]) => !held)) process.exitCode = 1;
 }
 
-/** Into the double of Convex and out of it, by the commands' own code; the double's and the CLI's memory are not ours. */
+/**
+ * Measures an import into the Convex test double and an export from it, using the commands' own code. The memory of the
+ * test double and of the Convex CLI is not counted.
+ */
 async function throughConvex(path: string, folder: string): Promise<void> {
   if (
     (spawnSync("bun", ["--version"], { stdio: "ignore" }).error as NodeJS.ErrnoException | undefined)?.code === "ENOENT"
@@ -208,7 +215,10 @@ async function throughConvex(path: string, folder: string): Promise<void> {
   }
 }
 
-/** @throws Error when the double does not answer in time */
+/**
+ * Waits until the Convex test double responds.
+ * @throws Error if it exits or does not respond in time
+ */
 async function answers(convex: ChildProcess): Promise<void> {
   const end = Date.now() + DOUBLE.startsWithinMs;
   while (

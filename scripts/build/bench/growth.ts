@@ -26,7 +26,8 @@ function synthesize(factor: number): number {
     for (let copy = 0; copy < factor; copy++) {
       for (const build of Object.values(JOB_BUILDERS)) {
         const job = build(environment, images);
-        // Copies keep their id, by which the rules know whose variables a job may read; only Terraform's name differs.
+        // Duplicated jobs keep their job id, from which the guardrails derive the variables that a job may read. Only
+        // the Terraform name differs.
         new NomadJob(stack, `${job.id}-${copy}`, { job, preventDestroy: true }).resource.overrideLogicalId(
           `${job.id}-${copy}`,
         );
@@ -40,6 +41,6 @@ function synthesize(factor: number): number {
   }
 }
 
-synthesize(1); // the first run compiles
+synthesize(1); // warm-up: the first run includes compilation
 const best = (factor: number) => Math.min(...Array.from({ length: 3 }, () => synthesize(factor)));
 console.log(JSON.stringify({ jobs: Object.keys(JOB_BUILDERS).length, x1: best(1), x10: best(10), x100: best(100) }));

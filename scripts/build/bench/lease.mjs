@@ -1,14 +1,12 @@
 #!/usr/bin/env node
 /**
- * What the worker's lease costs while nothing happens: CPU as a share of one core,
- * and resident memory, under each runtime that is on PATH, against a real Consul.
- * With Bun also what the fence adds to a worker's own process.
+ * Measures the idle cost of the worker's lease program against a real Consul: CPU as a share of one core, and resident
+ * memory, under each runtime on PATH. With Bun, also measures what the fence adds to the worker's own process.
  *
- *   node scripts/build/bench/lease.mjs [SECONDS a case, default 30]
+ *   node scripts/build/bench/lease.mjs [SECONDS per case, default 30]
  *
- * Needs Linux with /proc, and consul on PATH, and a machine that does little else: one
- * that is busy makes the same work take up to twice the time. Exit codes: 0 within the goal, 1 beyond
- * it, 2 could not measure.
+ * Needs Linux with /proc, consul on PATH, and an otherwise idle machine: under load, the same work takes up to twice
+ * as long. Exit codes: 0 within the target, 1 above the target, 2 could not measure.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,15 +17,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 
-/** Issue 5's goal for the steady cost. */
+/** Target for the lease program's steady-state CPU and memory use. */
 const GOAL = { cpuPercent: 1, rssMiB: 64 };
-/** Until a runtime has compiled what it runs and its heap is settled: half a minute in, it takes a third less than at first. */
+/**
+ * Time for a runtime to compile its code and for its heap to settle. After 30 s it uses a third less than at startup.
+ */
 const WARM_UP_MS = 20_000;
 const READY_MS = 30_000;
 const BUNDLE = bundleFile(fileURLToPath(new URL("../../..", import.meta.url)), "worker-lease");
 const TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
-/** Production's. */
+/** The lease timings of production. */
 const TIMING = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,
@@ -55,13 +55,19 @@ async function freePorts(count) {
   return ports;
 }
 
-/** Until it holds. @param {() => Promise<boolean>} holds @param {string} what */
+/**
+ * Polls until `holds` returns true, and throws after `READY_TIMEOUT_MS`.
+ * @param {() => Promise<boolean>} holds
+ * @param {string} what the awaited condition, for the error message
+ */
 async function until(holds, what) {
   for (const end = performance.now() + READY_MS; !(await holds().catch(() => false)); await sleep(200))
     if (performance.now() > end) throw new Error(`not within ${READY_MS / 1000} s: ${what}`);
 }
 
-/** One server in memory, plain on one port and with TLS on another, as agents and servers are asked. */
+/**
+ * Starts one in-memory Consul server, with an HTTP port (like a local agent) and an HTTPS port (like a remote server).
+ */
 async function startConsul(folder) {
   for (const args of [
     ["tls", "ca", "create"],
@@ -101,7 +107,7 @@ async function startConsul(folder) {
   };
 }
 
-/** Time on a core of all its threads, in milliseconds. */
+/** Returns the CPU time of a process, summed over its threads, in milliseconds. */
 function cpuMs(pid) {
   return readdirSync(`/proc/${pid}/task`).reduce(
     (sum, thread) => sum + Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ")[0]) / 1e6,
@@ -115,7 +121,10 @@ const statusMiB = (pid, field) =>
 const IDLE = ["sleep", "1000000"];
 const IDLE_ON_BUN = ["bun", "-e", "setInterval(() => {}, 1_000_000)"];
 
-/** @returns {Promise<{ cpuPercent: number, rssMiB: number, anonMiB: number }>} of the lease program, or of its worker; memory: the most that was seen */
+/**
+ * Measures the CPU and peak memory use of the lease program, or of its worker if `ofWorker` is set.
+ * @returns {Promise<{ cpuPercent: number, rssMiB: number, anonMiB: number }>}
+ */
 async function measure(command, { folder, consul, settings, phase, ms, worker = IDLE, ofWorker = false }) {
   const file = join(folder, "settings.json");
   writeFileSync(

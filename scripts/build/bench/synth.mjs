@@ -1,4 +1,5 @@
-// `npm run bench`: how long synth takes, as ratios to the same work done the way of cdktf's template, and how it grows.
+// `npm run bench`: measures synthesis time, compares it with the setup of cdktf's project template, and measures how it
+// grows with the number of jobs.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,11 +18,11 @@ function once(command, args) {
   if (result.status !== 0) throw new Error(`${command} ${args.join(" ")} failed:\n${result.stdout}${result.stderr}`);
   return (performance.now() - start) / 1000;
 }
-/** The fastest of n runs: what the work takes. Slower ones measure what else the machine does. */
+/** Returns the seconds of the fastest of `n` runs. Slower runs reflect other load on the machine. */
 const fastest = (n, command, args) => Math.min(...Array.from({ length: n }, () => once(command, args)));
 
 function peakMemory(command, args) {
-  // process.resourceUsage of the child itself: maxRSS in KiB (Node's documentation).
+  // The child process prints its own `process.resourceUsage().maxRSS`, which is in KiB.
   const script = `process.on("exit", () => process.stderr.write("\\nmaxrss " + process.resourceUsage().maxRSS));`;
   const hook = `data:text/javascript,${encodeURIComponent(script)}`;
   const result = spawnSync(command, ["--import", hook, ...args], { cwd: root, env, encoding: "utf8" });
@@ -29,9 +30,9 @@ function peakMemory(command, args) {
 }
 
 try {
-  // Exactly what cdktf runs.
+  // Use the same command line as cdktf: the `app` setting of cdktf.json.
   const [, ...app] = JSON.parse(readFileSync(join(root, "cdktf.json"), "utf8")).app.split(" ");
-  once("node", app); // makes the bundle
+  once("node", app); // builds the bundle before the timed runs
   const ours = fastest(9, "node", app);
   const start = fastest(9, "node", ["-e", "0"]);
   const memory = peakMemory("node", app);

@@ -1,11 +1,14 @@
-/** Committed schemas -> TypeScript, with the generator that the pinned cdktf-cli runs for `cdktf get`. */
+/**
+ * Generates TypeScript bindings from the committed schemas, with the generator that the pinned cdktf-cli uses for
+ * `cdktf get`.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { BindingsError, schemaDir } from "./providers.mjs";
 import { readTree } from "./tree.mjs";
 
-/** Per provider, the files of bindings/<provider>: one folder with an index.ts a resource. */
+/** Returns the files of bindings/<provider> for each provider: one folder with an index.ts per resource. */
 export async function generate(bindings, providers) {
   const { ConstructsMaker, TerraformProviderConstraint } = loadGenerator();
   const out = mkdtempSync(`${tmpdir()}/bindings-`);
@@ -18,16 +21,21 @@ export async function generate(bindings, providers) {
   }
 }
 
-/** Keeps <resource>/index.ts and drops the barrels and the README of one link each. */
+/**
+ * Reads the generated <resource>/index.ts files, and omits the barrel files and the READMEs, which contain only a link.
+ */
 function resourceFiles(dir) {
   const kept = [...readTree(dir)].filter(([path]) => /^[^/]+\/index\.ts$/.test(path));
   return new Map(kept.map(([path, text]) => [path, markOverrides(text)]));
 }
 
-/** cdktf omits `override`, which our tsconfig (noImplicitOverride) requires of every file the project imports. */
+/**
+ * Adds the `override` modifiers that cdktf omits. Our tsconfig (noImplicitOverride) requires them in every imported
+ * file.
+ */
 function markOverrides(text) {
   const marked = text.replace(INHERITED, "protected override ");
-  // Only a provider inherits `alias`; in a resource it would be an attribute of its own.
+  // Only a provider inherits `alias`. In a resource, `alias` would be an ordinary attribute.
   return text.includes("extends cdktf.TerraformProvider ")
     ? marked.replace(INHERITED_ALIAS, "public override ")
     : marked;
@@ -35,7 +43,10 @@ function markOverrides(text) {
 const INHERITED = /\bprotected (?=synthesize(Hcl)?Attributes\(|(terraformResource|terraformAttribute|wrapsSet): )/g;
 const INHERITED_ALIAS = /\bpublic (?=[gs]et alias\()/g;
 
-/** Follows cdktf-cli's own dependencies, so the generator is the pinned one wherever npm put it. */
+/**
+ * Loads the provider generator through cdktf-cli's dependency chain, to get the pinned version wherever npm installed
+ * it.
+ */
 function loadGenerator() {
   // The library runs `terraform version` as it loads, for a log line. Generation needs no terraform,
   // so a broken CLI configuration must not print warnings here.

@@ -1,4 +1,4 @@
-/** What bindings/ must hold: the providers of providers.json and their committed schemas. */
+/** Reads the provider list in bindings/providers.json, and verifies the committed schemas against it. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 
@@ -11,19 +11,19 @@ export class BindingsError extends Error {
 }
 
 export const schemaDir = (bindings) => `${bindings}/schemas`;
-/** The name under which cdktf's schema cache looks a provider up. */
+/** Returns the file name under which cdktf's schema cache stores a provider. */
 export const schemaFile = ({ name, version }) => `${name}@${version}.json`;
-/** The key of a provider inside `terraform providers schema -json`. */
+/** Returns a provider's key in the output of `terraform providers schema -json`. */
 export const address = ({ source }) => `registry.terraform.io/${source}`;
 export const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 
-/** Provider version, resources and data sources the project asks for. */
+/** Reads providers.json: each provider's version, and the resources and data sources that the project uses. */
 export function readProviders(bindings) {
   const wanted = JSON.parse(readFileSync(`${bindings}/providers.json`, "utf8"));
   return Object.entries(wanted).map(([name, provider]) => ({ name, ...provider }));
 }
 
-/** Refuses schemas that are missing, edited by hand or trimmed to another list than providers.json. */
+/** Throws if a schema is missing, was edited by hand, or contains other types than providers.json lists. */
 export function verifySchemas(bindings, providers) {
   const dir = schemaDir(bindings);
   const source = existsSync(`${dir}/SOURCE.json`) ? JSON.parse(readFileSync(`${dir}/SOURCE.json`, "utf8")) : {};

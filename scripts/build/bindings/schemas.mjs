@@ -1,10 +1,12 @@
-/** Real providers -> trimmed schemas, through `terraform providers schema -json`. */
+/**
+ * Extracts provider schemas with `terraform providers schema -json`, and trims them to the types that the project uses.
+ */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { address, BindingsError, schemaFile, sha256 } from "./providers.mjs";
 
-/** The files of bindings/schemas: one schema a provider, and SOURCE.json that says where each is from. */
+/** Returns the files of bindings/schemas: one schema per provider, and SOURCE.json, which records their origin. */
 export function extractSchemas(providers, env) {
   const { full, terraformVersion } = readFromTerraform(providers, env);
   refuseUnknownTypes(providers, full);
@@ -15,7 +17,7 @@ export function extractSchemas(providers, env) {
     const all = full.provider_schemas[address(provider)];
     const text = toJson({
       format_version: full.format_version,
-      // cdktf writes this version into every binding; without it they say "undefined".
+      // cdktf writes this version into every binding, and would otherwise write "undefined".
       provider_versions: { [address(provider)]: provider.version },
       provider_schemas: { [address(provider)]: trim(provider, all) },
     });
@@ -78,7 +80,7 @@ function readFromTerraform(providers, env) {
 }
 
 function terraform(cwd, env, ...args) {
-  // The whole schema of a provider exceeds the 1 MiB that spawnSync allows by default.
+  // A provider's full schema exceeds spawnSync's default buffer of 1 MiB.
   const { error, status, stdout, stderr } = spawnSync("terraform", args, {
     cwd,
     env,
@@ -101,7 +103,7 @@ function terraform(cwd, env, ...args) {
   return stdout;
 }
 
-/** JSON whose keys are sorted, so a re-extraction differs only where the provider does. */
+/** Serializes with sorted keys, so that a new extraction differs only where the provider changed. */
 function toJson(value) {
   const sorted = (_key, item) =>
     item && typeof item === "object" && !Array.isArray(item)

@@ -1,8 +1,8 @@
-/** A folder as a map from relative path to text: read, compare, bring up to date. */
+/** Reads, compares and updates a folder, represented as a map from relative path to file content. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 
-/** Files below `dir` in a fixed order, so output does not depend on the file system. */
+/** Reads all files below `dir`, sorted by path so that the output does not depend on the file system. */
 export function readTree(dir) {
   if (!existsSync(dir)) return new Map();
   const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
@@ -10,7 +10,7 @@ export function readTree(dir) {
   return new Map(paths.map((path) => [relative(dir, path).split(sep).join("/"), readFileSync(path, "utf8")]));
 }
 
-/** What would have to change for `dir` to hold exactly `files`. */
+/** Lists the files in `dir` that are missing, changed or stale compared with `files`. */
 export function differences(dir, files) {
   const present = readTree(dir);
   const paths = [...new Set([...files.keys(), ...present.keys()])].sort();
@@ -24,7 +24,7 @@ function stateOf(path, files, present) {
   return files.has(path) ? "changed" : "stale";
 }
 
-/** Makes `dir` hold exactly `files`; returns the differences it found and removed. */
+/** Writes and deletes files until `dir` contains exactly `files`. Returns the changes made. */
 export function apply(dir, files) {
   const changes = differences(dir, files);
   for (const { path, state } of changes) {

@@ -1,4 +1,4 @@
-/** `gvfx docs`: the pages of docs/ that are made from code, so they cannot drift. */
+/** `gvfx docs`: generates pages of docs/ from the code, so that they cannot drift from it. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -18,14 +18,17 @@ import { WORKER_PAGE, workerPage } from "./worker";
 import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
 import type { Environment } from "../../../environments/schema";
 
-/** Pages of a layer that this one may not import. */
+/** Generates the pages of a higher layer of scripts/, which build/ may not import. */
 export type PageSource = (env: Environment) => Page[];
 
 const example = () => parseEnvironment("production", production);
 
-/** Path and text of each generated page. Names, addresses and values come from the worked example, never from the operator's environments. */
+/**
+ * Returns the path and text of each generated page. Names, addresses and values come from the production example, never
+ * from the operator's environments.
+ */
 export async function generatedPages(program: Command, sources: readonly PageSource[]): Promise<Page[]> {
-  // Loaded only here: cdktf, and the compiler that reads the schema's sources.
+  // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
   const { synthesize } = await import("../../../synth");
   const { ENVIRONMENT_PAGE, environmentPage } = await import("./reference-environment");
   const env = example();

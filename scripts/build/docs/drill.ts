@@ -1,4 +1,4 @@
-/** The drill's figures in docs/. They change only when a drill was recorded; otherwise the pages keep their own. */
+/** Writes drill measurements into docs/. If no drill was recorded, the pages keep their existing figures. */
 import { existsSync, readFileSync } from "node:fs";
 import { casesTable } from "../../drill/cases-table";
 import { DRILL_RECORD, FORMAT, type DrillRecord } from "../../drill/report/json";
@@ -7,7 +7,11 @@ import { withTables } from "./worker";
 
 export const DRILL_PAGE = "docs/reference/drill.md";
 
-/** @returns undefined when no drill was recorded in this checkout. @throws Error when it has another format */
+/**
+ * Reads the results of the last recorded drill.
+ * @returns undefined if no drill was recorded in this checkout
+ * @throws Error if the record has another format version
+ */
 export function readDrillRecord(file = DRILL_RECORD): DrillRecord | undefined {
   if (!existsSync(file)) return undefined;
   const record = JSON.parse(readFileSync(file, "utf8")) as DrillRecord;

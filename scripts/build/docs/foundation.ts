@@ -1,6 +1,6 @@
-/** docs/reference/foundation.md: the parts of foundation, with their Terraform addresses. */
+/** Generates docs/reference/foundation.md: the components of the foundation stack, with their Terraform addresses. */
 
-/** Terraform JSON of a stack, as far as addresses need it. */
+/** The sections of a stack's Terraform JSON from which addresses are derived. */
 export interface Addressed {
   readonly resource?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly data?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
@@ -9,7 +9,7 @@ export interface Addressed {
 
 interface Row {
   readonly thing: string;
-  /** What an address begins with, `data.` included. */
+  /** Prefixes of the Terraform addresses that belong to this row, including any `data.`. */
   readonly addresses: readonly string[];
 }
 
@@ -138,7 +138,7 @@ export const FOUNDATION_ROWS: readonly Row[] = [
   },
 ];
 
-/** Every address of a stack: resources, data sources and outputs. */
+/** Lists the addresses of a stack's resources, data sources and outputs, sorted. */
 export function addressesOf(stack: Addressed): string[] {
   const of = (prefix: string, types: Addressed["resource"]) =>
     Object.entries(types ?? {}).flatMap(([type, names]) =>
@@ -151,12 +151,12 @@ export function addressesOf(stack: Addressed): string[] {
   ].sort();
 }
 
-/** Address prefixes with their rows, the longest first: one row can be an exception to another. */
+/** Address prefixes with their rows. Sorted longest first, so that the most specific prefix matches. */
 const OWNERS = FOUNDATION_ROWS.flatMap((row) => row.addresses.map((prefix) => ({ row, prefix }))).sort(
   (a, b) => b.prefix.length - a.prefix.length,
 );
 
-/** Addresses that belong to a row. */
+/** Returns the addresses whose longest matching prefix belongs to `row`. */
 export function rowAddresses(row: Row, all: readonly string[]): string[] {
   return all.filter((address) => OWNERS.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }

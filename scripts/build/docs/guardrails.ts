@@ -1,4 +1,4 @@
-/** docs/reference/guardrails.md, from the rules themselves. */
+/** Generates docs/reference/guardrails.md from the guardrail definitions. */
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 

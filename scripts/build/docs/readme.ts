@@ -1,4 +1,6 @@
-/** README.md: written by hand, except for its headline figures, which are copied from the measurements. */
+/**
+ * Updates the headline figures in README.md from docs/reference/measured.md. The rest of the README is not generated.
+ */
 import { readFileSync } from "node:fs";
 import { withTables } from "./worker";
 

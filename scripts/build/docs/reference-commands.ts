@@ -1,4 +1,4 @@
-/** docs/reference/commands.md: what can be typed after gvfx, and with what it ends. */
+/** Generates docs/reference/commands.md: every gvfx command and its exit codes. */
 import type { Command } from "commander";
 import { EXIT, readExitCodes } from "../../command/exit-codes";
 import { commandPath } from "../../command/invocation";
@@ -30,7 +30,7 @@ function leaves(command: Command): Command[] {
   return [...own, ...command.commands.flatMap(leaves)];
 }
 
-/** A group that does something without a command of its own after it. */
+/** Returns whether a command has an action handler, which lets a command group run without a subcommand. */
 export function answersItself(command: Command): boolean {
   return Boolean((command as unknown as { _actionHandler: unknown })._actionHandler);
 }

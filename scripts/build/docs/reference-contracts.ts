@@ -1,4 +1,7 @@
-/** docs/reference/contracts.md: names, ports, keys, secrets and variables that services agree on, from contracts/. */
+/**
+ * Generates docs/reference/contracts.md from contracts/: the names, ports, keys, secrets and variables that services
+ * share.
+ */
 import { appEnvironment } from "../../../constructs/jobs/app-environment";
 import { ENV_CONTRACT } from "../../../contracts/env";
 import { LONG_ROUTES, WRITES } from "../../../contracts/http";
@@ -27,7 +30,7 @@ import type { Environment } from "../../../environments/schema";
 
 export const CONTRACTS_PAGE = "docs/reference/contracts.md";
 
-/** @param env whose names and values are shown: the production example */
+/** @param env the environment whose names and values the page shows, normally the production example */
 export function contractsPage(env: Environment): string {
   const { namespace } = env.nomad;
   const kv = kvPaths(namespace);

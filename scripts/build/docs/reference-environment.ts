@@ -1,4 +1,4 @@
-/** docs/reference/environment.md: every field of an environment file, from the schema that validates it. */
+/** Generates docs/reference/environment.md, which lists every field of an environment file, from the zod schema. */
 import { z } from "zod";
 import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
@@ -7,12 +7,12 @@ import { valueAt } from "../../../environments/schema/paths";
 import { commentsOf, membersKey, schemaComments, type Comments } from "./schema-comments";
 
 export interface FieldRow {
-  /** "nomad.certificateRenewal", "nodes[].ssh.port" */
+  /** Dotted path of the field, such as "nomad.certificateRenewal" or "nodes[].ssh.port". */
   readonly path: string;
-  /** "kind: hcp" for a field outside the default variant of its object, otherwise empty. */
+  /** The union variant that the field belongs to, such as "kind: hcp". Empty for the default variant. */
   readonly variant: string;
   readonly type: string;
-  /** "required", "none", or a value as Markdown. */
+  /** The default column: "required", "none", or a value as Markdown. */
   readonly default: string;
   /** The field's JSDoc. Empty if it has none. */
   readonly description: string;
@@ -41,11 +41,14 @@ interface Field {
   readonly comment?: string;
   readonly fallback?: unknown;
   readonly optional?: boolean;
-  /** Its comment is the enclosing object's template, which its example would not fit. */
+  /**
+   * True if the field has no comment itself and may use its parent's `<key>` template. No example is shown then,
+   * because it would not fit that text.
+   */
   readonly templated?: boolean;
 }
 
-/** An object's comment that contains this describes each of its fields that has no comment. */
+/** Placeholder for a field's name. An object's comment that contains it is the template for its uncommented fields. */
 const KEY = "<key>";
 const LONGEST_EXAMPLE = 40;
 const LEGACY_SCRIPT = "[built-in script](../../environments/schema/legacy-commands.ts)";
@@ -53,7 +56,10 @@ const LEGACY_SCRIPT = "[built-in script](../../environments/schema/legacy-comman
 const defOf = (schema: z.ZodType): Def => schema._zod.def as unknown as Def;
 const parentOf = (path: string): string => path.replace(/\.?[^.]*$/, "");
 
-/** A row for every field, in the order of the schema. An object that repeats an earlier one refers to it. */
+/**
+ * Returns a row for every field, in schema order. An object that repeats an earlier one gets a single row that refers
+ * to it.
+ */
 export function environmentRows(comments: Comments): FieldRow[] {
   const listed = new Map<z.ZodType | string, string>();
 
@@ -118,7 +124,10 @@ export function environmentRows(comments: Comments): FieldRow[] {
   return members({ schema: environmentSchema, path: "", variant: "", fallback: defaultsFor({}) }).flatMap(walk);
 }
 
-/** `@default JSON` in a comment states a default that the field's reader applies; `@default required`, a cross-check. */
+/**
+ * Builds a field's table row. In the field's comment, `@default JSON` documents a default applied by the code that
+ * reads the field, and `@default required` marks a field that a cross-field check requires.
+ */
 function rowOf({ schema, path, variant, comment = "", fallback, optional, templated }: Field, type: string): FieldRow {
   const [description, stated] = comment.split(/\s*@default /) as [string, string?];
   const row = { path, variant, type, description };
@@ -205,7 +214,7 @@ export function environmentPage(root: string): string {
   ].join("\n");
 }
 
-/** JSON as inline code, with spaces at which a table cell can wrap. */
+/** Formats a value as inline-code JSON, with spaces at which a table cell can wrap. */
 function code(value: unknown): string {
   return `\`${JSON.stringify(value).replaceAll(',"', ', "')}\``;
 }

@@ -1,20 +1,29 @@
-/** What the environment schema's comments say of each field: read from the sources, so the reference and they cannot differ. */
+/**
+ * Extracts the field comments from the environment schema's source files, so that the reference page always matches
+ * them.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "@babel/parser";
 import type { ObjectExpression, ObjectProperty } from "@babel/types";
 
-/** Comments of an object's members, found by the names of all its members: that is what a schema knows of itself at run time. */
+/**
+ * Field comments of each schema object. The key is the object's sorted field names, which is all that identifies a zod
+ * object at run time.
+ */
 export type Comments = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
 export function membersKey(names: readonly string[]): string {
   return [...names].sort().join(" ");
 }
 
-/** Stands for a spread among the names of an object's members. */
+/** Placeholder for a spread element in an object's list of field names. */
 const SPREAD = "...";
 
-/** Those of the object with exactly these members, or else of one whose spread can supply the rest. */
+/**
+ * Returns the field comments of the object with exactly these fields, or else of an object whose spread could supply
+ * the missing ones.
+ */
 export function commentsOf(comments: Comments, names: readonly string[]): Readonly<Record<string, string>> {
   const open = [...comments.keys()].find((key) => {
     const members = key.split(" ");
@@ -23,7 +32,10 @@ export function commentsOf(comments: Comments, names: readonly string[]): Readon
   return comments.get(membersKey(names)) ?? (open === undefined ? {} : comments.get(open)!);
 }
 
-/** @param root folder of the repository */
+/**
+ * Parses the schema's source files and returns their field comments.
+ * @param root the repository's root folder
+ */
 export function schemaComments(root: string): Comments {
   const files = [
     "environments/schema.ts",
@@ -39,7 +51,7 @@ export function schemaComments(root: string): Comments {
       const spread = properties.some(({ type }) => type === "SpreadElement") ? [SPREAD] : [];
       const key = membersKey([...members.map(({ name }) => name), ...spread]);
       const said = members.flatMap(({ name, comment }) => (comment === undefined ? [] : [[name, comment] as const]));
-      // Of two alike, the first that says something.
+      // If two objects have the same field names, keep the first that has comments.
       if (said.length > 0 && !found.has(key)) found.set(key, Object.fromEntries(said));
     }
   }
@@ -52,7 +64,7 @@ function* objectsBelow(node: unknown): Generator<ObjectExpression> {
   for (const inner of Object.values(node)) yield* objectsBelow(inner);
 }
 
-/** The last JSDoc comment before a member, as one line. */
+/** Returns the last JSDoc comment before a member, joined into one line. */
 function commentOf({ leadingComments }: ObjectProperty): string | undefined {
   return leadingComments
     ?.findLast(({ type, value }) => type === "CommentBlock" && value.startsWith("*"))

@@ -1,4 +1,7 @@
-/** Every value that decides whether one worker runs, and how long it is away: its meaning, its place and its reason. */
+/**
+ * The settings table of docs/design/worker.md: each setting that affects the single-worker guarantee or failover time,
+ * with its value, file and reason.
+ */
 import { MAX_KILL_TIMEOUT } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { workerJob } from "../../../constructs/jobs/worker";
@@ -9,7 +12,7 @@ import type { Environment } from "../../../environments/schema";
 
 export interface SettingRow {
   readonly name: string;
-  /** File in which it is set. */
+  /** The file that defines the setting. */
   readonly where: string;
   readonly why: string;
   value(env: Environment): string;

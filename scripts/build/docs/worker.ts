@@ -1,6 +1,6 @@
 /**
- * docs/design/worker.md: written by hand, but for the tables between its markers, which
- * come from the code, the worked example and the report of the last drill.
+ * Generates the tables between the markers in docs/design/worker.md, from the code, the production example and the last
+ * drill's report. The rest of the page is not generated.
  */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
@@ -13,20 +13,20 @@ import type { BoundId } from "../../drill/result";
 import { SETTINGS } from "./worker-settings";
 
 export const WORKER_PAGE = "docs/design/worker.md";
-/** Written by `gvfx drill singleton`. */
+/** The report that `gvfx drill singleton` writes. */
 export const DRILL_REPORT = "docs/drill.json";
 
 const marginSchema = z.object({
-  /** The longest of the samples. */
+  /** The longest duration among the samples. */
   measuredMs: z.number().nonnegative(),
-  /** What it must not exceed: milliseconds, or in words. */
+  /** The limit that the measurement must not exceed, in milliseconds or as a description. */
   of: z.union([z.number().nonnegative(), z.string()]),
   samples: z.number().int().positive(),
 });
 export const drillMarginsSchema = z.object({ margins: z.record(z.string(), marginSchema) });
 type Margins = z.infer<typeof drillMarginsSchema>["margins"];
 
-/** The margins of the last drill; none before the first one. */
+/** Reads the timing margins that the last drill measured. Returns an empty object if there is no report. */
 export function drillMargins(file = DRILL_REPORT): Margins {
   let text: string;
   try {
@@ -37,7 +37,10 @@ export function drillMargins(file = DRILL_REPORT): Margins {
   return drillMarginsSchema.parse(JSON.parse(text)).margins;
 }
 
-/** The inequalities that the drill measures a part of: from, until, and the value that it is compared with. */
+/**
+ * The intervals that the drill measures for the timing inequalities: start event, end event, and the limit that
+ * applies.
+ */
 const INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
   "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],
   "take-over": [
@@ -49,7 +52,7 @@ const INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, s
   "detection-leader": ["the Nomad leader's node is lost", "the same", "an election + `failoverHeartbeatTtl`"],
 };
 
-/** The tables, by the name that their markers have. */
+/** Renders the worker page's tables, keyed by marker name. */
 export function workerTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
   return {
     promises: table(
@@ -95,8 +98,8 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 }
 
 /**
- * A page with its tables made anew.
- * @throws Error when the page has no place for one of them
+ * Returns the page with the text between each table's markers replaced.
+ * @throws Error if the page lacks the markers of a table
  */
 export function withTables(page: string, tables: Readonly<Record<string, string>>, file = WORKER_PAGE): string {
   return Object.entries(tables).reduce((text, [name, rows]) => {
@@ -110,7 +113,7 @@ export function withTables(page: string, tables: Readonly<Record<string, string>
   }, page);
 }
 
-/** @param example whose values the tables show; the lab has the same */
+/** @param example the environment whose values the tables show. The lab uses the same values. */
 export function workerPage(example: Environment): string {
   return withTables(readFileSync(WORKER_PAGE, "utf8"), workerTables([{ ...example, name: "example" }], drillMargins()));
 }

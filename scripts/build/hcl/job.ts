@@ -7,7 +7,7 @@ import { formatBlock, formatComment, formatMap, formatText, formatValue, quote, 
 export type FileReferences = ReadonlyMap<string, string>;
 
 interface Context {
-  /** Of the field, for errors. */
+  /** Path of the field being converted, for error messages. */
   readonly path: string;
   readonly files: FileReferences;
 }
@@ -17,7 +17,7 @@ type Converter<T> = (value: T, context: Context) => Item[];
 /** Marks a field that is its block's label. */
 const LABEL = Symbol("label");
 
-/** Every field of an API type, in output order. A string is the name of a plain attribute. */
+/** Maps every field of a Nomad API type to its HCL form, in output order. A string is the name of a plain attribute. */
 type Fields<T> = { readonly [K in keyof T]-?: string | typeof LABEL | Converter<NonNullable<T[K]>> };
 
 function unsupported(path: string): never {
@@ -163,7 +163,7 @@ const JOB: Fields<ApiJob> = {
   Periodic: block("periodic", {
     Enabled: "enabled",
     Specs: "crons",
-    // Implied by `crons`.
+    // HCL has no attribute for SpecType: `crons` implies it.
     SpecType: (type, { path }) => (type === "cron" ? [] : unsupported(path)),
     TimeZone: "time_zone",
     ProhibitOverlap: "prohibit_overlap",

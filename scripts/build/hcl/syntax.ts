@@ -10,7 +10,7 @@ const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\
 /** HCL does not strip indentation from the blank lines of a heredoc, so blank lines get none. */
 const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
 
-/** Single-line attributes come first, aligned. Every other item is a paragraph of its own. */
+/** Formats a block's body: single-line attributes first, aligned, then the other items, separated by blank lines. */
 function formatBody(items: readonly Item[]): string[] {
   const attributes = items.filter((item) => "name" in item);
   const short = attributes.filter(({ expression }) => !expression.includes("\n"));
@@ -31,7 +31,10 @@ export function formatBlock(header: string, items: readonly Item[]): string[] {
   return items.length === 0 ? [`${header} {}`] : [`${header} {`, ...formatBody(items), "}"];
 }
 
-/** A block of sorted, free-form keys, or an object if a key needs quotes, which a block does not allow. */
+/**
+ * Formats a map as a block with sorted keys. Uses an object instead if a key needs quotes, which a block does not
+ * allow.
+ */
 export function formatMap(name: string, map: object): Item {
   const items = Object.entries(map)
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -61,7 +64,7 @@ export function quote(text: string): string {
   return `"${escaped}"`;
 }
 
-/** A heredoc if that preserves the text, otherwise a quoted string. */
+/** Formats text as a heredoc if that preserves it exactly, otherwise as a quoted string. */
 export function formatText(text: string): string {
   const lines = escapeInterpolation(text).split("\n");
   const endsWithNewline = lines.pop() === "";

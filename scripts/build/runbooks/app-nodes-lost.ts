@@ -1,4 +1,4 @@
-/** Both app nodes are lost with their disks, and the witness is left. */
+/** Runbook for the loss of both app nodes and their disks, when only the witness is left. */
 import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { DATA_JOBS } from "../../data/restore/jobs";
@@ -7,7 +7,10 @@ import { firstDeployCredentials, restoreFromS3, resumeTrading, keepWorkerStopped
 import type { Runbook } from "./runbook";
 import { code } from "./shell";
 
-/** Service jobs that keep the deployment Nomad began on the blank machines. A restore gives the others a new one. */
+/**
+ * Lists the service jobs that a restore does not redeploy. They keep the deployment that Nomad started on the blank
+ * machines.
+ */
 function listUnrestoredJobs(env: Environment): string[] {
   const excluded = [...DATA_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];
   return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));

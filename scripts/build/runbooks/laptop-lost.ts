@@ -1,4 +1,4 @@
-/** The machine with the Terraform states is lost. */
+/** Runbook for the loss of the machine that stores the Terraform states. */
 import type { Environment } from "../../../environments/schema";
 import { createNewKit, KIT_NOTE, restoreKitFiles } from "./recovery";
 import type { Runbook } from "./runbook";

@@ -1,4 +1,4 @@
-/** A node is lost: what recovers by itself, and what the operator must do. */
+/** Runbook for the loss of one node: what recovers automatically, and what the operator must do. */
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { code, credentials } from "./shell";

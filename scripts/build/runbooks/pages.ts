@@ -37,7 +37,10 @@ function runbookPage(runbook: Runbook): string {
   ].join("\n");
 }
 
-/** @param lead what is said first of it */
+/**
+ * Renders a numbered step as Markdown lines.
+ * @param lead text placed before the step's "Verifies:" sentence
+ */
 export function renderStep(
   lead: string,
   { title, actions, proves, normal, look, otherwise }: RunbookStep,

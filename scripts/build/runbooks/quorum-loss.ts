@@ -1,10 +1,13 @@
-/** Two of the three Nomad servers are lost. */
+/** Runbook for the loss of two of the three Nomad servers. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { code, credentials, sshTo } from "./shell";
 
-/** Nomad and Consul read the same recovery file. @param folder holds the server's node-id and raft/ */
+/**
+ * Returns the shell command that writes a single-voter peers.json. Nomad and Consul use the same format.
+ * @param folder the directory that contains the server's node-id and raft/
+ */
 function writePeers(folder: string, port: number): string {
   return (
     `printf '[{"id": "%s", "address": "ADDRESS:${port}", "non_voter": false}]' ` +

@@ -1,4 +1,4 @@
-/** Steps that the runbooks of a lost laptop, secret store or cluster share. */
+/** Recovery steps shared by the runbooks for a lost laptop, secret store or cluster. */
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import type { RunbookStep } from "./runbook";
@@ -7,7 +7,10 @@ import { code } from "./shell";
 export const KIT_NOTE =
   "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
 
-/** For a cluster whose stored tokens may be lost with it. */
+/**
+ * Returns the instruction to export the first-deploy credentials, because the stored tokens may have been lost with the
+ * cluster.
+ */
 export function firstDeployCredentials(gvfx: string): string {
   return (
     "Export the credentials of a [first deploy](../../README.md#prerequisites), with Consul's management token. Then set the addresses: " +

@@ -1,19 +1,21 @@
-/** The type of an incident runbook. The cutover's and the data move's come from the steps that their commands run. */
+/**
+ * Types of the incident runbooks. The cutover and data move runbooks are instead generated from their commands' steps.
+ */
 import type { StepText } from "../../procedure/step";
 
 export interface RunbookStep extends StepText {
-  /** What to do before the check, in order. Markdown. @default nothing */
+  /** Instructions to follow, in order, before the step's check. Markdown. @default none */
   readonly actions?: readonly string[];
 }
 
 /** A paragraph of Markdown, or a step. Steps are numbered across the sections. */
 export type Block = string | RunbookStep;
 
-/** Never empty. */
+/** The blocks of one runbook section; at least one. */
 type Section = readonly [Block, ...Block[]];
 
 export interface Runbook {
-  /** Name of the page, without folder and ending. */
+  /** The page's file name, without folder or extension. */
   readonly name: string;
   readonly title: string;
   /** What the operator sees, and what keeps working. */

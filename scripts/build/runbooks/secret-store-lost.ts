@@ -1,4 +1,4 @@
-/** Vault's storage, or the secrets in Nomad Variables, are lost. */
+/** Runbook for the loss of Vault's storage, or of the secrets in Nomad Variables. */
 import type { Environment } from "../../../environments/schema";
 import { createNewKit, firstDeployCredentials, KIT_NOTE, silent } from "./recovery";
 import type { Runbook } from "./runbook";

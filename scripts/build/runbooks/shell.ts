@@ -2,13 +2,13 @@
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 
-/** Marks a command in a sentence. The end-to-end tests run what is marked so. */
+/** Formats a command as inline code. The end-to-end tests run the commands that are formatted this way. */
 export const code = (command: string): string => `\`${command}\``;
 
 export const terraformIn = (env: Environment, stack: string): string =>
   `terraform -chdir=${outputFolder(env.name)}/stacks/${stack}`;
 
-/** The paragraphs that set up the operator's shell. */
+/** Returns the paragraphs that set the addresses and tokens in the operator's shell. */
 export function credentials(env: Environment, gvfx: string): [string, string] {
   return [
     "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +
@@ -24,10 +24,10 @@ export function credentials(env: Environment, gvfx: string): [string, string] {
   ];
 }
 
-/** The ssh command that logs in to a Nomad server. */
+/** Returns the ssh command that logs in to a Nomad server. */
 export function sshTo(env: Environment, name: string): string {
   const { ssh, tailnetAddress } = [...env.nodes, env.witness].find((server) => server.name === name)!;
-  // A recreated witness has another address, and the same name in Consul.
+  // Fall back to the Consul DNS name, which a recreated witness keeps although its address changes.
   const host = ssh.host ?? tailnetAddress ?? `${name}.node.${env.consul.domain}`;
   return `ssh ${ssh.port === 22 ? "" : `-p ${ssh.port} `}${ssh.user}@${host}`;
 }

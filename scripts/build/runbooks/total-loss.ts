@@ -1,4 +1,4 @@
-/** Everything is lost but the S3 bucket and the recovery kit. */
+/** Runbook for the loss of everything except the S3 bucket and the recovery kit. */
 import type { Environment } from "../../../environments/schema";
 import { kvPaths } from "../../../contracts/kv";
 import {
@@ -13,7 +13,10 @@ import {
 import type { Runbook } from "./runbook";
 import { code, terraformIn } from "./shell";
 
-/** Foundation's step that turns Nomad's ACLs on. It depends on the installation of every node, and on no Nomad resource. */
+/**
+ * Address of the foundation resource that bootstraps Nomad's ACLs. It depends on the installation of every node, and on
+ * no Nomad resource.
+ */
 const ACL_BOOTSTRAP = "terraform_data.acl_bootstrap_22DF3AA0";
 
 export function totalLoss(env: Environment, gvfx: string): Runbook {

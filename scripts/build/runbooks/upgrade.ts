@@ -1,4 +1,4 @@
-/** A newer Nomad or Consul on the nodes. */
+/** Runbook for upgrading Nomad or Consul on the nodes. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { code } from "./shell";

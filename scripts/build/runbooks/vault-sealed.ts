@@ -1,4 +1,4 @@
-/** Vault does not answer, or is sealed. */
+/** Runbook for a sealed or unreachable Vault. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { code, credentials } from "./shell";

@@ -4,13 +4,13 @@ import { queryRange } from "../../systems/prometheus";
 import { launchChromium } from "./chromium";
 
 const WIDTH = 1280;
-/** Every clone carries every version of the file. */
+/** Size limit of the PNG. The file is committed, so every clone contains every version of it. */
 const MAX_BYTES = 200_000;
-/** Less history makes no graph. */
+/** Minimum span of metrics that the dashboard needs to draw a graph. */
 const MIN_HISTORY_SECONDS = 120;
 const STATUS = "npm run gvfx -- lab status";
 
-/** @param address of the lab's Prometheus */
+/** @param address base URL of the lab's Prometheus, which serves the dashboard */
 export async function captureDashboard(address: string): Promise<Buffer> {
   await requireHistory(address);
   const browser = await launchChromium().catch((error: Error) => {
@@ -37,7 +37,7 @@ export async function captureDashboard(address: string): Promise<Buffer> {
         { unknown },
         `the dashboard has no data for: ${unknown.join(", ")}\nFix: wait a minute and retry; if it persists: ${STATUS}`,
       );
-    // Down to the second section's first row of graphs.
+    // Crop the image below the first row of graphs in the second section.
     const last = (await page.locator(".panels").nth(1).locator(".panel").first().boundingBox())!;
     const clip = { x: 0, y: 0, width: WIDTH, height: Math.ceil(last.y + last.height) + 10 };
     const png = await page.screenshot({ fullPage: true, clip });

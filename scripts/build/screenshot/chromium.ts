@@ -1,4 +1,4 @@
-/** A headless Chromium, where one is installed. */
+/** Finds an installed Chromium or Chrome, and launches it headless. */
 import { existsSync } from "node:fs";
 import { chromium, type Browser } from "playwright-core";
 
@@ -13,7 +13,9 @@ const USUAL_PATHS = [
   "C:\\Program Files\\Google\\Chrome\\Application\\chrome.exe",
 ];
 
-/** Where it is; undefined where there is none. CHROMIUM_PATH is taken at its word. */
+/**
+ * Path of the browser, or undefined if none is installed. The CHROMIUM_PATH variable overrides it and is not validated.
+ */
 export const CHROMIUM = process.env.CHROMIUM_PATH ?? USUAL_PATHS.find((path) => existsSync(path));
 
 export function launchChromium(extraArguments: readonly string[] = []): Promise<Browser> {

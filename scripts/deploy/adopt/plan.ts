@@ -1,4 +1,4 @@
-/** What adopting the existing Nomad cluster would do. Runs foundation's own survey over SSH, and changes nothing. */
+/** Plans the adoption of an existing Nomad cluster. Runs foundation's survey script over SSH, and changes nothing. */
 import { adoptionSettings, SURVEY } from "../../../constructs/cluster/adopt/survey";
 import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
@@ -7,41 +7,42 @@ import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
 import { findReplacedSettings, formatReplacedSetting, type ReplacedSetting } from "./replaced-settings";
 
 export interface AdoptionProblem {
-  /** The nodes that report it, separated by commas. */
+  /** Comma-separated names of the nodes that report the problem. */
   readonly node: string;
   readonly detail: string;
   readonly fix: string;
 }
 
-/** A server that still runs its former agent. */
+/** The pre-adoption Nomad agent that still runs on a server. */
 export interface FormerAgent {
   readonly node: string;
-  /** Its present name in Nomad. */
+  /** The agent's current node name in Nomad. */
   readonly name: string;
   readonly version: string;
   readonly unit: string;
   readonly files: readonly string[];
-  /** Settings of those files that get another value. */
+  /** Settings in the agent's configuration files that the adoption changes. */
   readonly replaced: readonly ReplacedSetting[];
 }
 
 export interface AdoptionPlan {
   readonly env: Environment;
-  /** Some servers have switched already, so the former cluster can no longer be inspected. */
+  /** True if some servers already run the platform's agent, so that the former cluster can no longer be inspected. */
   readonly resumed: boolean;
   readonly agents: readonly FormerAgent[];
-  /** `id` is `namespace/job`; `nodes` run its allocations. */
+  /** The cluster's existing jobs. `id` is `namespace/job`, and `nodes` are the nodes that run its allocations. */
   readonly jobs: readonly { readonly id: string; readonly nodes: readonly string[] }[];
-  /** Clients other than the three nodes. */
+  /** Nomad clients other than the platform's three nodes. */
   readonly clients: readonly { readonly name: string; readonly address: string; readonly status: string }[];
   readonly notes: readonly string[];
-  /** Foundation refuses while there is one. */
+  /** Problems that prevent the adoption. Foundation fails until all are fixed. */
   readonly problems: readonly AdoptionProblem[];
 }
 
 /**
- * @param machine SSH target of an app node or the witness
- * @returns undefined when there is nothing to adopt
+ * Surveys the three nodes over SSH and returns the adoption plan.
+ * @param machine returns the SSH target of an app node or the witness
+ * @returns undefined if there is nothing to adopt
  * @throws SshFailure
  */
 export async function planAdoption(
@@ -58,7 +59,10 @@ export async function planAdoption(
   return parseSurveys(env, Object.fromEntries(surveys));
 }
 
-/** @param root prefix of every path, for tests */
+/**
+ * Returns the shell script that reports a node's existing Nomad agent and its cluster.
+ * @param root prefix of every path, for tests
+ */
 export function surveyScript(env: Environment, name: string, root: string = ""): string {
   return [
     "set -eu",
@@ -85,7 +89,7 @@ export function parseSurveys(
     }),
   );
   const linesOf = (kind: string): typeof lines => lines.filter((line) => line.kind === kind);
-  // Every server reports the whole cluster.
+  // Every server reports the entire cluster, so remove duplicate lines.
   const distinct = (kind: string): typeof lines =>
     linesOf(kind).filter((line, i, all) => all.findIndex(({ fields }) => `${fields}` === `${line.fields}`) === i);
   if (!["agent", "resume", "problem"].some((kind) => linesOf(kind).length > 0)) return undefined;
@@ -138,7 +142,7 @@ function formatAgent({ node, name, version, unit, files }: FormerAgent, { versio
   ].join("; ");
 }
 
-/** One line for each change, with the nodes that it applies to. */
+/** Formats one line per changed setting, with the nodes that it applies to. */
 function formatReplaced(agents: readonly FormerAgent[]): string[] {
   const byNode = agents.map(({ node, replaced }) => ({ node, lines: replaced.map(formatReplacedSetting) }));
   return [...new Set(byNode.flatMap(({ lines }) => lines))].sort().map((line) => {
@@ -147,7 +151,7 @@ function formatReplaced(agents: readonly FormerAgent[]): string[] {
   });
 }
 
-/** The plan as it is shown before the confirmation, without its problems. */
+/** Formats the adoption plan for the confirmation prompt. Its problems are not included. */
 export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes }: AdoptionPlan): string[] {
   if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
   return [

@@ -1,23 +1,25 @@
-/** Finds the operator's Nomad settings that have another value after the adoption. */
+/** Finds the operator's Nomad agent settings that the adoption changes. */
 import { HIDDEN, RESETS } from "../../../constructs/cluster/adopt/settings";
 import type { ClusterNode } from "../../../constructs/cluster/node";
 import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster/nomad-agent";
 import type { Environment } from "../../../environments/schema";
 
-/** A path and its value, as `list_config` prints them. */
+/** A Nomad setting's dotted path and value, as the shell function `list_config` prints them. */
 export type Setting = readonly [path: string, value: string];
 
 export interface ReplacedSetting {
   readonly path: string;
   readonly from: string;
-  /** Empty when Nomad's default applies. */
+  /** The value after the adoption. Empty if Nomad's default applies. */
   readonly to: string;
   readonly reason?: string;
 }
 
-/** Nomad's merge ignores these values. */
+/** Values that Nomad treats as unset when it merges configuration files. */
 const UNSET: readonly string[] = ["", '""', "0", "[]", "null"];
-/** A later block of the same name replaces the whole block. */
+/**
+ * Matches settings inside a host_network or host_volume block, which a later block of the same name replaces entirely.
+ */
 const NAMED_BLOCK = /^client\.host_(network|volume)\.[^.]+\./;
 const RESERVED_FIELDS: Readonly<Record<string, string>> = {
   "client.reserved.cpu": "cpuMhz",
@@ -28,7 +30,7 @@ const RESERVED_FIELDS: Readonly<Record<string, string>> = {
 export function findReplacedSettings(env: Environment, name: string, settings: readonly Setting[]): ReplacedSetting[] {
   const platform = readPlatformSettings(env, name);
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
-    // A witness that was a client stays one.
+    // `client.enabled = true` never changes: a witness that was a Nomad client remains a client.
     if (UNSET.includes(from) || (path === "client.enabled" && from === "true")) return [];
     const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];
@@ -50,7 +52,7 @@ export function formatReplacedSetting({ path, from, to, reason }: ReplacedSettin
 }
 
 function readPlatformSettings(env: Environment, name: string): Map<string, string> {
-  // The agent's configuration does not depend on the SSH settings.
+  // The cast omits the SSH settings, which the agent's configuration does not use.
   const nodes = [
     ...env.nodes.map((spec) => ({ role: "app", name: spec.name, address: spec.tailnetAddress, spec })),
     { role: "witness", name: env.witness.name, address: env.witness.tailnetAddress },

@@ -6,8 +6,8 @@ import type { SshTarget } from "../../systems/ssh";
 import { formatAdoptionPlan, planAdoption } from "./plan";
 
 /**
- * @returns undefined when there is nothing to adopt
- * @throws UserError when the cluster cannot be adopted
+ * Returns the adoption plan as text, or undefined if there is nothing to adopt.
+ * @throws UserError if the cluster cannot be adopted
  */
 export async function reviewAdoption(connection: Connection, signal?: AbortSignal): Promise<string | undefined> {
   const { env } = connection;

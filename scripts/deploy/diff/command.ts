@@ -1,4 +1,4 @@
-/** `gvfx diff`: what a deploy would do, in words; on a terminal, and as a comment of a pull request. */
+/** `gvfx diff`: summarizes what a deploy would change, for the terminal or as a pull request comment. */
 import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
@@ -15,9 +15,9 @@ import { stacksNamed } from "../stack-names";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 export interface DiffDependencies extends CommandIo {
-  /** @default cdktf's, in the environment's output folder */
+  /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
   readonly synthesize?: (env: Environment) => Promise<Synthesized>;
-  /** @default Terraform's */
+  /** Creates the function that plans a stack. @default runs `terraform plan` */
   readonly planner?: (env: Environment) => Planner;
 }
 
@@ -71,7 +71,7 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
 interface DiffOptions {
   readonly synthesize: (env: Environment) => Promise<Synthesized>;
   readonly planner: Planner;
-  /** Folder that keeps the plans. @default none does */
+  /** Folder in which to save the plan files. @default the plans are discarded */
   readonly save: string | undefined;
 }
 

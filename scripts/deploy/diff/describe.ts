@@ -1,4 +1,7 @@
-/** A stack's plan in words: what is created, changed, replaced and destroyed, and which changes are dangerous. Pure. */
+/**
+ * Describes a stack's plan for the operator: the resources that are created, changed, replaced and destroyed, and which
+ * changes are destructive. Has no side effects.
+ */
 import { protectedResource } from "../../../constructs/guardrails/protected";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
@@ -12,14 +15,14 @@ import { changeText, hiddenText, valueText } from "./texts";
 
 const changeSchema = z.object({
   address: z.string(),
-  /** "job gvfx-api", "variable gvfx/market". */
+  /** Display name of the resource, such as "job gvfx-api" or "variable gvfx/market". */
   what: z.string(),
   action: z.enum(PLANNED_ACTIONS),
-  /** What would be lost; undefined for a harmless change. */
+  /** The loss that the change would cause. Undefined for a harmless change. */
   danger: z.string().optional(),
-  /** Description, one line each. */
+  /** Lines that describe the change. */
   words: z.array(z.string()).readonly(),
-  /** What users notice while it is applied. */
+  /** How the rollout affects running allocations and users. */
   effect: z.string().optional(),
 });
 export type DescribedChange = Readonly<z.output<typeof changeSchema>>;
@@ -28,7 +31,7 @@ export const describedStackSchema = z.object({
   stack: z.string(),
   changes: z.array(changeSchema).readonly(),
   outputs: z.array(z.string()).readonly(),
-  /** What else there is to know before an apply, each a sentence. @default nothing */
+  /** Warnings to read before applying the plan, one sentence each. @default none */
   notes: z.array(z.string()).readonly().optional(),
 });
 
@@ -36,14 +39,17 @@ export interface DescribedStack {
   readonly stack: string;
   readonly changes: readonly DescribedChange[];
   readonly outputs: readonly string[];
-  /** What else there is to know before an apply, each a sentence. @default nothing */
+  /** Warnings to read before applying the plan, one sentence each. @default none */
   readonly notes?: readonly string[];
 }
 
-/** Nomad variables that hold no secret, by what the guardrails let into them. */
+/** Paths of the Nomad variables whose values may be shown, because the guardrails keep secrets out of them. */
 const OPEN_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)]);
 
-/** @param paths construct path of each address, "app/worker/job"; a resource without one is described by its address */
+/**
+ * @param paths maps each resource address to its construct path, such as "app/worker/job". A resource that is missing
+ * from it is described by its address.
+ */
 export function describePlan(
   { stack, changes, outputs, deferred, complete, failedChecks }: StackPlan,
   paths: ReadonlyMap<string, string>,
@@ -75,10 +81,10 @@ function describe(change: PlannedChange, path: string): DescribedChange {
   };
 }
 
-/** Resources that exist only in the state are lost once Terraform forgets them. */
+/** Matches resource types that exist only in the Terraform state, and so are lost when they are removed from it. */
 const IN_THE_STATE_ALONE = /^(tls|random)_/;
 
-/** What would be lost of what the guardrails protect. */
+/** Returns the loss if the change destroys a resource that the guardrails protect, otherwise undefined. */
 function lossOf({ type, action, before, address }: PlannedChange, path: string): string | undefined {
   const gone = action === "destroy" || action === "replace" || (action === "forget" && IN_THE_STATE_ALONE.test(type));
   return gone
@@ -92,7 +98,7 @@ const REPLACED_SINCE: Readonly<Record<string, string>> = {
   replace_by_triggers: "a dependency changes (replace_triggered_by)",
 };
 
-/** Why a resource changes, and how. */
+/** Describes why and how a resource changes: move, import, cause and order of a replacement, and overwritten drift. */
 function circumstances({
   action,
   actions,
@@ -128,13 +134,15 @@ function nameOf({ address, type, before, after, sensitive }: PlannedChange, path
     : `variable ${String(variable)}`;
 }
 
-/** Where the job's text is not known, its resource's name is used, which is the same. */
+/**
+ * Returns the job id from the jobspec. If the jobspec is unknown, falls back to the resource name, which equals the id.
+ */
 function jobId(values: Readonly<Record<string, unknown>>, address: string): string {
   const id = specOf(values)?.ID;
   return typeof id === "string" ? id : nameIn(address);
 }
 
-/** "gvfx-api" of "nomad_job.gvfx-api". */
+/** Extracts the resource name from a job's address: "nomad_job.gvfx-api" gives "gvfx-api". */
 function nameIn(address: string): string {
   return address.slice(address.lastIndexOf("nomad_job.") + "nomad_job.".length);
 }
@@ -160,7 +168,7 @@ function ofJob({
     return { words: same(before.jobspec, after.jobspec) ? [] : hidden, danger: undefined, effect: undefined };
   const sentences = jobSentences(was, is);
   const moved = keepsData(was) && sentences.some(({ movesData }) => movesData);
-  // An update without a difference in the text: an operator changed the job in Nomad, past Terraform.
+  // An update with an unchanged jobspec means that an operator changed the job in Nomad, outside Terraform.
   const words =
     sentences.length === 0 && action === "update"
       ? ["jobspec unchanged: registered again to overwrite manual changes"]
@@ -174,7 +182,7 @@ function ofJob({
   };
 }
 
-/** Whether a job has a volume of the node that it is on. */
+/** Returns whether a job declares a host volume, which ties its data to one node. */
 function keepsData({ TaskGroups: groups }: Json): boolean {
   return (
     Array.isArray(groups) &&
@@ -182,7 +190,7 @@ function keepsData({ TaskGroups: groups }: Json): boolean {
   );
 }
 
-/** Attributes that a provider keeps for itself. */
+/** Matches the bookkeeping attributes that providers manage, which the description omits. */
 const OF_THE_PROVIDER = /^(id|.*_index|.*_at|timeouts)$/;
 
 function ofAttributes(change: PlannedChange): string[] {

@@ -1,11 +1,14 @@
-/** Why a stack has no plan. */
+/** Turns a failed `terraform plan` into an entry of the diff report. */
 import { PROTECTED_RESOURCES, protectedResource } from "../../../constructs/guardrails/protected";
 import { RunFailed } from "../../systems/run";
 import { errorMessage } from "../../command/format";
 import type { StackOutcome } from "./report";
 import { withoutSecrets } from "./secrets";
 
-/** Why there is no plan, and which protected resources it would have destroyed. @param paths construct path and Nomad job of each address */
+/**
+ * Returns the plan's error, and the protected resources that it would have destroyed.
+ * @param paths maps each resource address to its construct path
+ */
 export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
   const said = error instanceof RunFailed ? plain(error.transcript) : errorMessage(error);
   const refused = [...said.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
@@ -21,7 +24,7 @@ export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<str
   return { outcome: "failed", stack, problem: withoutSecrets(errorsOf(said)), refused };
 }
 
-/** Without the frames that Terraform draws around its errors. */
+/** Removes the box-drawing characters that Terraform prints around its errors. */
 function plain(said: string): string {
   return said
     .split("\n")
@@ -29,7 +32,7 @@ function plain(said: string): string {
     .join("\n");
 }
 
-/** From the first error on: what was refreshed before it is of no interest. */
+/** Returns Terraform's output from the first error onward, dropping the refresh log before it. */
 function errorsOf(said: string): string {
   const at = said.search(/^Error: /m);
   return (at < 0 ? said : said.slice(at)).trim();

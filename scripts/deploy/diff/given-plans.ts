@@ -1,4 +1,7 @@
-/** Plans that something else made: `<stack>.json` in a folder, as `terraform show -json <plan>` prints it. */
+/**
+ * Reads existing plans for `gvfx diff --from`: `<stack>.json` files in a folder, as printed by `terraform show -json
+ * <plan>`.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { STACK_IDS } from "../../../contracts/stacks";
@@ -6,7 +9,10 @@ import { parseJson } from "../../command/json";
 import { decoded } from "../../../contracts/text-file";
 import type { Planner } from "./planned";
 
-/** @throws Error when there is no such folder, or nothing of a plan in it: that would look like no change */
+/**
+ * Returns a planner that reads each stack's plan from `folder`.
+ * @throws Error if the folder is missing, or has files but no plan, which would otherwise be reported as "no change"
+ */
 export function givenPlans(folder: string): Planner {
   const files = filesIn(folder);
   const names = STACK_IDS.map((stack) => `${stack}.json`);
@@ -23,7 +29,7 @@ export function givenPlans(folder: string): Planner {
       return undefined;
     }
     const plan = parseJson(decoded(readFileSync(file)));
-    // What is wrong with it is not repeated: it may be a secret.
+    // The parser's error is not reported, because it may quote a secret.
     if (plan === undefined) throw new Error(`${file} is not JSON.\nFix: ${write(stack)}`);
     return plan;
   };

@@ -1,4 +1,7 @@
-/** What changes in a Nomad job, in words: "count 2 to 3", "memory 512 to 1024 MB". Pure; what has no words of its own is said by its path. */
+/**
+ * Describes the changes to a Nomad job, such as "count 2 to 3" or "memory 512 to 1024 MB". A field without a rule is
+ * described by its path. Has no side effects.
+ */
 import { Duration } from "../../../contracts/units";
 import { listed } from "../preview/words";
 import { pluralize } from "../../command/format";
@@ -9,20 +12,20 @@ import { changeText, hiddenText, imageWords, pairText, templateWords, valueText 
 
 export interface Sentence {
   readonly text: string;
-  /** The data of a stateful job would not be where it was. */
+  /** Set if the change would separate a stateful job from its data. */
   readonly movesData?: true;
 }
 
 export type Json = Readonly<Record<string, unknown>>;
 
-/** Where a leaf is: in the job, its group, or one of its tasks. */
+/** Location of a changed field: in the job, in a group, or in a task. */
 interface Place {
-  /** "task api, ", or nothing where there is one task and one group. */
+  /** Prefix of the description, such as "task api, ". Empty unless the field is in a task and the job has several. */
   readonly of: string;
   readonly key: readonly string[];
 }
 
-/** @param before undefined for a job that is new */
+/** Describes each difference between two versions of a job, without duplicates. */
 export function jobSentences(before: Json, after: Json): Sentence[] {
   const severalTasks = tasksOf(before) > 1 || tasksOf(after) > 1;
   const sentences = changedLeaves(before, after).flatMap((leaf) => sentencesOf(leaf, placeOf(leaf.path, severalTasks)));
@@ -63,7 +66,10 @@ const time =
 const nanoseconds = (value: unknown): string =>
   typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : valueText(value);
 
-/** The first that matches says it. Keys joined by "/", from the task or the group on. */
+/**
+ * Rules that describe a changed field; the first match wins. Patterns match the field's path within its task, group or
+ * job, joined by "/".
+ */
 const RULES: readonly Rule[] = [
   [/^Count$/, fromTo("count")],
   [/^Resources\/MemoryMB$/, fromTo("memory", " MB")],
@@ -163,7 +169,7 @@ function timed(key: string, { before, after }: LeafChange): string {
 }
 
 function sentencesOf(leaf: LeafChange, { of, key }: Place): Sentence[] {
-  // A guardrail keeps them out of what is deployed; what was deployed past it may have one.
+  // A guardrail keeps secrets out of jobs, but a job deployed without that guardrail may contain one.
   if (isSecretName(key.at(-1)!))
     return [{ text: of + hiddenText(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after) }];
   const path = key.join("/");
@@ -177,7 +183,7 @@ function sentencesOf(leaf: LeafChange, { of, key }: Place): Sentence[] {
   return [{ text: `${of}${memberText(key.join("."), leaf.before, leaf.after)}` }];
 }
 
-/** Something with a name that is new, gone, or another. */
+/** Describes a named item as new, removed or changed. */
 function memberText(
   what: string,
   before: unknown,
@@ -195,7 +201,10 @@ const volumeText = ({ Type, Source }: Record<string, unknown>): string => [Type,
 const commandText = (value: unknown): string =>
   value === undefined ? "the image's default" : `\`${withoutSecrets([value].flat().join(" "))}\``;
 
-/** A job that is pinned to a node and gets another one leaves its volume behind. */
+/**
+ * Describes a changed constraint. Changing the node that a job is pinned to sets `movesData`, because its volume stays
+ * on the old node.
+ */
 function constraintWords(attribute: string, key: string | undefined, { before, after }: LeafChange): Sentence {
   const text = (value: unknown): string =>
     isRecord(value) ? `${String(value.LTarget)} ${String(value.Operand)} ${String(value.RTarget)}` : valueText(value);
@@ -209,7 +218,9 @@ function constraintWords(attribute: string, key: string | undefined, { before, a
   };
 }
 
-/** How Nomad takes the change: what users and the worker notice. */
+/**
+ * Describes how Nomad rolls out a job change, and whether that interrupts the service. Undefined if nothing changed.
+ */
 export function effectOf(before: Json, after: Json): string | undefined {
   const [group] = listOf(after.TaskGroups);
   if (!group || jobSentences(before, after).length === 0) return undefined;
@@ -228,7 +239,7 @@ function onlyCount(before: Json, after: Json): boolean {
   return leaves.every(({ path }) => path.at(-1) === "Count");
 }
 
-/** Names of the members of a comma-separated list that are new and gone. */
+/** Describes the items added to and removed from a comma-separated list, or reports that it was reordered. */
 export function listWords(before: string, after: string): string | undefined {
   const [was, is] = [before, after].map((text) => text.split(",").filter((member) => member !== ""));
   const added = is.filter((member) => !was.includes(member));

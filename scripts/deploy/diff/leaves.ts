@@ -1,15 +1,17 @@
-/** Two values compared leaf by leaf, where members of a list are known by their name and not by their place. */
+/** Computes the differences between two JSON values. List items are matched by name rather than by index. */
 import { isRecord } from "../../command/json";
 
 export interface LeafChange {
-  /** Keys from the root; of a list's member its name, "api", or its place, "0". */
+  /**
+   * Keys from the root to the changed value. A list item's key is its name ("api") or, if it has none, its index ("0").
+   */
   readonly path: readonly string[];
-  /** Undefined: not there. */
+  /** The previous value, or undefined if it was absent. */
   readonly before: unknown;
   readonly after: unknown;
 }
 
-/** What names a member of a list in Nomad's job JSON, the first that it has. */
+/** Fields that identify a list item in Nomad's job JSON, in order of preference. */
 const NAMES = [
   "Name",
   "DestPath",
@@ -24,8 +26,8 @@ const NAMES = [
 ] as const;
 
 /**
- * Every leaf that differs, in the order of the keys. A list of texts or numbers is one leaf, as is a member that is
- * new or gone, so it is said once and whole.
+ * Returns every leaf that differs, sorted by key. A list of strings or numbers counts as one leaf, as does an added or
+ * removed object, so that each is reported once.
  */
 export function changedLeaves(before: unknown, after: unknown, path: readonly string[] = []): LeafChange[] {
   if (same(before, after)) return [];
@@ -43,7 +45,7 @@ function byName(members: readonly Record<string, unknown>[]): Record<string, unk
     const key = NAMES.find((candidate) => typeof member[candidate] === "string");
     return key === undefined ? String(place) : String(member[key]);
   });
-  // Two of one name, two constraints on one attribute say: then by their place.
+  // Items with the same name, such as two constraints on one attribute, are numbered in order.
   return Object.fromEntries(
     members.map((member, place) => [
       names.filter((name) => name === names[place]).length > 1
@@ -54,7 +56,7 @@ function byName(members: readonly Record<string, unknown>[]): Record<string, unk
   );
 }
 
-/** Whether two values are the same JSON; null is nothing. */
+/** Returns whether two JSON values are deeply equal. Treats null and undefined as equal. */
 export function same(before: unknown, after: unknown): boolean {
   if ((before ?? undefined) === (after ?? undefined)) return true;
   if (Array.isArray(before) && Array.isArray(after))

@@ -1,28 +1,31 @@
-/** GitHub's Markdown: texts that stay what they are, and as much of them as a comment takes. Pure. */
+/** Escapes text for GitHub Markdown, and truncates it to fit a comment. Has no side effects. */
 import { pluralize } from "../../command/format";
 
-/** GitHub takes 65,536 characters, and an emoji is one. The rest is left for what a workflow adds. */
+/**
+ * Maximum length of a generated comment. GitHub allows 65,536 code points; the rest is reserved for text that a
+ * workflow adds.
+ */
 export const LONGEST_COMMENT = 65_000;
-/** A longer line is nothing that people read: a job's whole text, in an error that points to it. */
+/** Longer lines are truncated as unreadable. They occur when an error quotes an entire jobspec. */
 const LONGEST_LINE = 1_000;
 
 export function lengthOf(text: string): number {
   return [...text].length;
 }
 
-/** A text that ends nothing around it, mentions nobody and refers to no issue. */
+/** Escapes text so that it cannot break the surrounding Markdown, mention a user or reference an issue. */
 export function escaped(text: string): string {
   return (
     shortened(text.replace(/\s+/g, " "))
       .replace(/[\\`*_{}[\]<>|#~&]/g, (character) => (character === "&" ? "&amp;" : `\\${character}`))
-      // Else it begins a list or makes a heading of the line before.
+      // Unescaped, these leading characters would start a list or turn the previous line into a heading.
       .replace(/^(\d*)([-+=.)])/, "$1\\$2")
-      // GitHub looks for mentions in what is shown: a character that is not seen parts them.
+      // GitHub detects mentions and issue references in the rendered text, so break them with a zero-width space.
       .replace(/[@#](?=\w)/g, "$&&#8203;")
   );
 }
 
-/** Lines as they are, in a fence that none of them ends. */
+/** Wraps lines in a code fence that none of them can close, truncated to `room` characters. */
 export function fenced(lines: readonly string[], room: number): string[] {
   const shown = lines.map(shortened);
   const fence = "`".repeat(
@@ -32,8 +35,9 @@ export function fenced(lines: readonly string[], room: number): string[] {
 }
 
 /**
- * The lines that fit, and how many do not. Each is whole by itself, since it may be the last one.
- * @param before what stands before that number
+ * Returns the lines that fit in `room` characters, followed by a count of the omitted ones. Each line must be valid on
+ * its own, because any may be the last.
+ * @param before prefix of the line with that count
  */
 export function fitting(lines: readonly string[], room: number, before = ""): string[] {
   if (lengthOf(lines.join("\n")) <= room) return [...lines];

@@ -1,4 +1,4 @@
-/** What Terraform plans for a stack, as `terraform show -json` of a saved plan says it. */
+/** Parses a stack's saved plan from the output of `terraform show -json`. */
 import { z } from "zod";
 import { same } from "./leaves";
 
@@ -6,23 +6,29 @@ const valuesSchema = z.record(z.string(), z.unknown()).nullish();
 
 const changeSchema = z.object({
   address: z.string(),
-  /** Where it was before a `moved` block. */
+  /** The resource's address before a `moved` block. */
   previous_address: z.string().optional(),
   mode: z.string(),
   type: z.string(),
-  /** Set for what a replacement left behind that did not finish. */
+  /** Set for a deposed object, which an unfinished replacement left behind. */
   deposed: z.string().optional(),
   change: z.object({
     actions: z.array(z.string()),
     before: valuesSchema,
     after: valuesSchema,
-    /** True where a value is known after the apply only. */
+    /** Marks with `true` each value that is known only after apply. */
     after_unknown: z.unknown().optional(),
     before_sensitive: z.unknown().optional(),
     after_sensitive: z.unknown().optional(),
-    /** Attributes that cannot be changed in place. A step into a set is the member itself, of any type. */
+    /**
+     * Paths of the attributes that force replacement. A path step into a set is the element itself, which can have any
+     * type.
+     */
     replace_paths: z.array(z.array(z.unknown())).optional(),
-    /** There for an import. What is in it is not shown: the id of a random_bytes is its value. */
+    /**
+     * Present for an import. Its content is never shown, because the import id of a random_bytes resource is its secret
+     * value.
+     */
     importing: z.unknown().optional(),
   }),
   action_reason: z.string().optional(),
@@ -31,9 +37,9 @@ const changeSchema = z.object({
 const planSchema = z.object({
   format_version: z.string().regex(/^[01]\./, "has an unsupported major version (expected 1)"),
   resource_changes: z.array(changeSchema).default([]),
-  /** What has changed past Terraform since the last apply. */
+  /** Changes made outside Terraform since the last apply. */
   resource_drift: z.array(changeSchema).default([]),
-  /** What can be planned after an apply of this plan only. */
+  /** Changes that can be planned only after this plan is applied. */
   deferred_changes: z.array(z.object({ resource_change: changeSchema })).default([]),
   output_changes: z.record(z.string(), z.object({ actions: z.array(z.string()) })).default({}),
   checks: z
@@ -45,21 +51,27 @@ const planSchema = z.object({
       }),
     )
     .default([]),
-  /** Whether every resource is planned. Older versions do not say it. */
+  /** Whether the plan covers every resource. Older Terraform versions omit this field. */
   complete: z.boolean().default(true),
-  /** Whether an apply would do something. */
+  /** Whether applying the plan would change anything. */
   applyable: z.boolean().optional(),
-  /** Terraform stopped at an error: what follows from it is missing. */
+  /** True if planning stopped at an error, so that the list of changes is incomplete. */
   errored: z.boolean().default(false),
 });
 
-/** One of these is in every plan, and in no state, which `terraform show -json` prints where no plan is named. */
+/**
+ * Every plan has at least one of these keys. A state, which `terraform show -json` prints when no plan file is given,
+ * has none.
+ */
 const OF_A_PLAN = ["planned_values", "resource_changes", "output_changes"] as const;
 
 /**
- * What loses most comes first.
- * forget: Terraform lets go of it, and it stays as it is. import: it exists, and Terraform takes it over. move: it has
- * another address. read: a data source that is read while applying. record: only the state learns of a change.
+ * The kinds of planned change, most destructive first. The less common ones:
+ * - forget: the resource is removed from the state, but not destroyed.
+ * - import: an existing resource is added to the state.
+ * - move: only the address changes.
+ * - read: a data source is read during apply.
+ * - record: only the state is updated, to reflect drift.
  */
 export const PLANNED_ACTIONS = [
   "destroy",
@@ -75,48 +87,48 @@ export const PLANNED_ACTIONS = [
 export type PlannedAction = (typeof PLANNED_ACTIONS)[number];
 
 export interface PlannedChange {
-  /** "nomad_job.gvfx-api". */
+  /** Terraform resource address, such as "nomad_job.gvfx-api". */
   readonly address: string;
   readonly type: string;
   readonly action: PlannedAction;
-  /** Terraform's own words for it, in their order: "create", "delete" is a replacement whose new one comes first. */
+  /** Terraform's raw actions, in order. For example, ["create", "delete"] is a create-before-destroy replacement. */
   readonly actions: readonly string[];
-  /** Why, in Terraform's words: "replace_because_tainted". */
+  /** Terraform's `action_reason`, such as "replace_because_tainted". */
   readonly reason: string | undefined;
-  /** Its address until now, where that was another. */
+  /** The previous address, if the resource was moved. */
   readonly movedFrom: string | undefined;
   readonly imported: boolean;
-  /** Whether it is what an unfinished replacement left behind. */
+  /** Whether this is a deposed object, left behind by an unfinished replacement. */
   readonly deposed: boolean;
   readonly before: Readonly<Record<string, unknown>>;
   readonly after: Readonly<Record<string, unknown>>;
-  /** Attributes by whose change it is replaced, "zone" or "disk.0.size". */
+  /** Attributes whose change forces the replacement, such as "zone" or "disk.0.size". */
   readonly replacedBy: readonly string[];
-  /** Attributes that were changed past Terraform since the last apply, and change again now. */
+  /** Attributes that were changed outside Terraform since the last apply, and that this plan changes again. */
   readonly overwrites: readonly string[];
-  /** Whether an attribute is sensitive, before or after. */
+  /** Returns whether an attribute is sensitive, before or after the change. */
   readonly sensitive: (attribute: string) => boolean;
-  /** Whether an attribute is known after the apply only. */
+  /** Returns whether an attribute is known only after apply. */
   readonly unknown: (attribute: string) => boolean;
 }
 
 export interface StackPlan {
   readonly stack: string;
-  /** Those that change something, in the order of their addresses. */
+  /** The resource changes, without no-ops, sorted by address. */
   readonly changes: readonly PlannedChange[];
   /** Names of outputs that change; never their values. */
   readonly outputs: readonly string[];
-  /** Addresses of what can be planned after this apply only. */
+  /** Addresses of the resources that can be planned only after this apply. */
   readonly deferred: readonly string[];
-  /** Whether every resource is planned: with -target, and with what is deferred, not. */
+  /** Whether the plan covers every resource. False with -target or deferred changes. */
   readonly complete: boolean;
-  /** Checks that fail and stop nothing, "check.x: its message". */
+  /** Failed checks, which do not block the apply, each formatted as "check.x: message". */
   readonly failedChecks: readonly string[];
 }
 
 /**
- * Reads the JSON of a plan.
- * @throws Error when it is none, or one that Terraform could not finish, with what is wrong with it
+ * Parses the JSON of a Terraform plan.
+ * @throws Error if the JSON is not a plan, or if Terraform could not finish the plan
  */
 export function readPlan(stack: string, json: unknown): StackPlan {
   const parsed = planSchema.safeParse(json);
@@ -158,7 +170,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
   const outputs = Object.entries(output_changes)
     .flatMap(([name, { actions }]) => (actions.every((action) => action === "no-op") ? [] : [name]))
     .sort();
-  // With -refresh-only, an apply writes down what has changed, and does nothing else.
+  // A -refresh-only plan has no changes: applying it only records the drift in the state.
   if (applyable && changes.length + outputs.length === 0)
     changes.push(...drift.map((resource) => changeOf(resource, "record")));
   if (applyable && changes.length + outputs.length === 0)
@@ -177,7 +189,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
 
 type ResourceChange = z.output<typeof changeSchema>;
 
-/** @param outside what was changed past Terraform since the last apply */
+/** @param outside the resource's drift: changes made outside Terraform since the last apply */
 function changeOf(
   { address, previous_address: movedFrom, type, deposed, change, action_reason: reason }: ResourceChange,
   action: PlannedAction,
@@ -203,7 +215,7 @@ function changeOf(
     deposed: deposed !== undefined,
     before,
     after,
-    // What is below something sensitive may be its value, as a set's members are.
+    // Omit the path steps below a sensitive attribute: they can contain its value, as a set's elements do.
     replacedBy: (change.replace_paths ?? []).map(([attribute, ...steps]) =>
       [attribute, ...(sensitive(String(attribute)) ? [] : steps.filter((step) => typeof step !== "object"))].join("."),
     ),
@@ -222,9 +234,10 @@ const isImport = ({ importing }: ResourceChange["change"]): boolean => importing
 
 function actionOf({ mode, previous_address: movedFrom, change }: ResourceChange): PlannedAction | undefined {
   const { actions } = change;
-  // Of a data source nothing but its reading is a change.
+  // For a data source, only a read counts as a change.
   if (mode !== "managed") return actions.includes("read") ? "read" : undefined;
-  // "create", "delete"; "delete", "create"; and "create", "forget", which leaves the old one as it is.
+  // Two actions mean a replacement: create then delete, delete then create, or create then forget (which keeps the old
+  // object).
   if (actions.length > 1) return "replace";
   if (actions.includes("create")) return "create";
   if (actions.includes("delete")) return "destroy";
@@ -234,7 +247,9 @@ function actionOf({ mode, previous_address: movedFrom, change }: ResourceChange)
   return movedFrom === undefined ? undefined : "move";
 }
 
-/** A mark may be a tree: of a block, of a list. */
+/**
+ * Returns whether a sensitive or unknown marker contains `true` at any depth. Markers of blocks and lists are nested.
+ */
 function anyTrue(mark: unknown): boolean {
   if (typeof mark === "object" && mark !== null) return Object.values(mark).some(anyTrue);
   return mark === true;

@@ -1,4 +1,4 @@
-/** A stack's plan, told in words. */
+/** Plans a stack and describes the result. Also manages the temporary plan files. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
@@ -9,22 +9,28 @@ import { failedPlan } from "./failed-plan";
 import { readPlan } from "./plan";
 import type { StackOutcome } from "./report";
 
-/** @returns a plan as `terraform show -json` has it; undefined when it would do nothing */
+/**
+ * Plans a stack into `file`.
+ * @returns the plan as printed by `terraform show -json`, or undefined if it has no changes
+ */
 export type Planner = (stack: StackId, file: string) => Promise<unknown>;
 
-/** Where a stack's plan is in a folder of plans. */
+/** Returns the path of a stack's plan file in `folder`. */
 export function planFile(folder: string, stack: string): string {
   return join(folder, `${stack}.tfplan`);
 }
 
-/** No deploy takes longer. */
+/** Age at which a plan folder counts as abandoned: one day, which is longer than any deploy. */
 const LEFT_AFTER_MS = 86_400_000;
 
-/** A folder for the plans of one run, removed afterwards because plans can hold secrets. A second run at the same time has its own. */
+/**
+ * Calls `use` with a temporary folder for plan files, and then deletes it, because plans can contain secrets.
+ * Concurrent runs get separate folders.
+ */
 export async function withPlans<T>({ name }: Environment, use: (folder: string) => Promise<T>): Promise<T> {
   const all = join(".gvfx", "plans", name);
   mkdirSync(all, { recursive: true, mode: 0o700 });
-  // What a run left that was killed.
+  // Delete the folders that killed runs left behind.
   for (const left of readdirSync(all))
     if (Date.now() - statSync(join(all, left)).mtimeMs > LEFT_AFTER_MS)
       rmSync(join(all, left), { recursive: true, force: true });
@@ -36,7 +42,7 @@ export async function withPlans<T>({ name }: Environment, use: (folder: string) 
   }
 }
 
-/** Construct path of each resource's address. */
+/** Maps each resource's address to its construct path. */
 export function pathsOf({ terraform }: SynthesizedStack): Map<string, string> {
   return new Map(
     Object.entries(terraform.resource ?? {}).flatMap(([type, blocks]) =>

@@ -1,4 +1,4 @@
-/** The diff of an environment as a text for the terminal, and as a comment of a pull request. Pure. */
+/** Formats an environment's diff as terminal text or as a pull request comment. Has no side effects. */
 import { gvfxFor } from "../../command/invocation";
 import { listed } from "../preview/words";
 import { pluralize } from "../../command/format";
@@ -7,13 +7,13 @@ import { describedStackSchema, type DescribedChange, type DescribedStack } from 
 import { escaped, fenced, fitting, lengthOf, LONGEST_COMMENT } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
 
-/** What came of a stack: its plan, or why there is none. */
+/** The result of planning one stack: its described plan, or the failure. */
 const outcomeSchema = z.discriminatedUnion("outcome", [
   describedStackSchema.extend({ outcome: z.literal("planned") }),
   z.object({
     outcome: z.literal("failed"),
     stack: z.string(),
-    /** Terraform's own words. */
+    /** Terraform's error message. */
     problem: z.string(),
     /** Protected resources that the plan would have destroyed, and what would be lost. */
     refused: z.array(z.object({ what: z.string(), loss: z.string() })).readonly(),
@@ -21,24 +21,24 @@ const outcomeSchema = z.discriminatedUnion("outcome", [
 ]);
 export type StackOutcome = Readonly<z.output<typeof outcomeSchema>>;
 
-/** What `gvfx diff --json` prints. */
+/** Schema of the output of `gvfx diff --json`. */
 export const diffSchema = z.object({
   environment: z.string(),
-  /** In the order of their dependencies. */
+  /** The result for each stack, in dependency order. */
   stacks: z.array(outcomeSchema).readonly(),
-  /** How many guardrails hold, 0 when nobody has counted; or what breaks one, and then nothing was planned. */
+  /** The number of guardrails that passed (0 if they were not counted), or the violation that prevented planning. */
   guardrails: z.union([z.object({ held: z.number() }), z.object({ broken: z.string() })]),
 });
 
 export interface Diff {
   readonly environment: string;
-  /** In the order of their dependencies. */
+  /** The result for each stack, in dependency order. */
   readonly stacks: readonly StackOutcome[];
-  /** How many guardrails hold, 0 when nobody has counted; or what breaks one, and then nothing was planned. */
+  /** The number of guardrails that passed (0 if they were not counted), or the violation that prevented planning. */
   readonly guardrails: { readonly held: number } | { readonly broken: string };
 }
 
-/** By this the comment of an earlier run is found, and written over. */
+/** Returns the hidden marker by which a later run finds and overwrites its pull request comment. */
 export function commentMarker(environment: string): string {
   return `<!-- gvfx diff ${environment} -->`;
 }
@@ -55,7 +55,10 @@ const ACTIONS: Readonly<Record<PlannedAction, { readonly sign: string; readonly 
   record: { sign: "=", verb: "updated in the state only" },
 };
 
-/** 0: no change. 2: changes. 1: a guardrail is broken, or a stack could not be planned. As terraform plan -detailed-exitcode. */
+/**
+ * Returns the exit code, like `terraform plan -detailed-exitcode`: 0 for no changes, 2 for changes, 1 for a guardrail
+ * violation or a failed plan.
+ */
 export function exitCodeOf({ stacks, guardrails }: Diff): 0 | 1 | 2 {
   if ("broken" in guardrails || stacks.some(({ outcome }) => outcome === "failed")) return 1;
   return stacks.some((stack) => stack.outcome === "planned" && hasChanges(stack)) ? 2 : 0;
@@ -65,7 +68,7 @@ function hasChanges({ changes, outputs }: DescribedStack): boolean {
   return changes.length > 0 || outputs.length > 0;
 }
 
-/** Everything that is red, each as a sentence. */
+/** Lists the destructive changes, including those that Terraform refused, one sentence each. */
 export function dangersOf({ stacks }: Diff): string[] {
   return stacks.flatMap((stack) =>
     stack.outcome === "failed"
@@ -78,7 +81,7 @@ export function dangersOf({ stacks }: Diff): string[] {
   );
 }
 
-/** "1 created, 2 changed", or "no change". */
+/** Summarizes a stack's changes, such as "1 created, 2 changed" or "no change". */
 function countsOf({ changes, outputs }: DescribedStack): string {
   const counts = PLANNED_ACTIONS.flatMap((action) => {
     const n = changes.filter((change) => change.action === action).length;
@@ -96,7 +99,7 @@ function sorted(changes: readonly DescribedChange[]): DescribedChange[] {
   );
 }
 
-/** For the terminal. */
+/** Formats the diff for the terminal. */
 export function diffText(diff: Diff): string {
   const { environment, stacks, guardrails } = diff;
   const dangers = dangersOf(diff);
@@ -141,11 +144,11 @@ function indented(text: string, by: string): string {
 }
 
 export interface CommentOptions {
-  /** Of what was planned: a commit. */
+  /** The commit that was planned. */
   readonly revision?: string;
 }
 
-/** In GitHub's Markdown, and as long as it takes one: what is red and what failed comes first. */
+/** Formats the diff as a GitHub comment within the length limit. Destructive changes and failures come first. */
 export function diffComment(diff: Diff, { revision }: CommentOptions = {}): string {
   const { environment, stacks, guardrails } = diff;
   const broken = "broken" in guardrails;
@@ -168,7 +171,7 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
   ];
 
   let room = LONGEST_COMMENT - lengthOf([...title, ...table, ...foot].join("\n"));
-  /** Each takes half of what is left at most, so something is told of the next ones too. */
+  /** Renders a section in at most `share` of the remaining length, so that later sections have room too. */
   const part = (linesFor: (most: number) => string[], share = 0.5): string[] => {
     const lines = linesFor(Math.floor(room * share) - 1);
     room -= lengthOf(lines.join("\n")) + 1;
@@ -205,7 +208,7 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
   );
 }
 
-/** As an operator types it. */
+/** Returns the `gvfx diff` command that reproduces this diff. */
 export function diffCommandLine(environment: string, stacks: readonly Pick<StackOutcome, "stack">[]): string {
   return `${gvfxFor(environment)} diff ${stacks.map(({ stack }) => stack).join(" ")}`.trimEnd();
 }

@@ -1,13 +1,22 @@
-/** Removes secrets from a plan's description where nothing marks them: found by the field's name or by their format. Pure. */
+/**
+ * Redacts secrets that Terraform does not mark as sensitive, recognizing them by field name or format. Has no side
+ * effects.
+ */
 import { SECRET_KEYS, SECRET_PATTERNS } from "../../../constructs/guardrails/secrets";
 
 const HIDDEN = "(secret)";
-/** Names that only secrets have, in any program: PGPASSWORD, VaultToken, "password" of a registry. */
+/**
+ * Pattern for field names that indicate a secret in any program, such as PGPASSWORD, VaultToken or a registry's
+ * "password".
+ */
 const NAME = String.raw`[\w-]*(?:PASSWORD|PASSPHRASE|SECRET|TOKEN|API_?KEY|PRIVATE_?KEY)`;
 const NAMES = [...SECRET_KEYS, NAME].join("|");
 const WHOLE_NAME = new RegExp(`^(?:${NAMES})$`, "i");
 
-/** `KEY=value`, `"key": "value"` and `--key value`; a quote may be escaped, as in a JSON text within another. A reference is no value. */
+/**
+ * Matches a secret in `KEY=value`, `"key": "value"` or `--key value`. Quotes may be escaped, as in nested JSON.
+ * Template references (`{{`, `${`) do not match.
+ */
 const ASSIGNED = new RegExp(
   String.raw`((?<![\w-])(?:${NAMES})(?:\s*=\s*|\\*["']\s*[:=]\s*|(?<=--[\w-]+)\s+))(?!=|\{\{|\$\{)(?:(\\*["']).*?(?<!\\)\2|[^\s,;&"'\\]+)`,
   "gis",
@@ -15,12 +24,15 @@ const ASSIGNED = new RegExp(
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/gs;
 const IN_AN_ADDRESS = /(:\/\/)[^\s/@"'\\]*:[^\s/@"'\\]*@/g;
 
-/** Whether a field of this name holds a secret. A path, a sentence or a file is no such name. */
+/**
+ * Returns whether a field with this name holds a secret. Only plain identifiers match, not paths, sentences or file
+ * names.
+ */
 export function isSecretName(name: string): boolean {
   return /^\w+$/.test(name) && WHOLE_NAME.test(name);
 }
 
-/** The text without its secrets. */
+/** Replaces each recognized secret in the text with "(secret)". */
 export function withoutSecrets(text: string): string {
   const named = text
     .replace(PRIVATE_KEY, HIDDEN)

@@ -1,23 +1,25 @@
-/** Words for what a job's parts hold: values, images, and templates with the secrets and variables that they read. */
+/**
+ * Describes changes to a job's values, images and templates, including the secrets and variables that a template reads.
+ */
 import { secretVariable } from "../../../contracts/secrets";
 import { listed } from "../preview/words";
 import { isRecord } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { withoutSecrets } from "./secrets";
 
-/** Longer ones are cut: a comment is to be read. */
+/** Longer values are truncated, to keep the pull request comment readable. */
 const LONGEST = 80;
-/** Of a digest as people know it. */
+/** Number of hex digits in an abbreviated image digest. */
 const DIGEST = 12;
 
-/** A value on one line, without what is secret in it. */
+/** Formats a value on one line, truncated and with secrets redacted. */
 export function valueText(value: unknown): string {
   if (value === undefined || value === null) return "none";
   const line = lineOf(value);
   return line === "" ? '""' : part([...line], 0);
 }
 
-/** "4000 to 8000"; of two long ones that begin alike, where they differ. */
+/** Formats a change, such as "4000 to 8000". For long values with a common prefix, shows the part where they differ. */
 export function changeText(before: unknown, after: unknown): string {
   const [was, is] = [before, after].map(valueText);
   if (was !== is) return `${was} to ${is}`;
@@ -31,20 +33,22 @@ export function pairText(before: string, after: string): string {
   return before === after ? `${before} (a hidden part changes)` : `${before} to ${after}`;
 }
 
-/** That it changes, and no more. */
+/** Reports that a value is new, removed or changed, without showing it. */
 export function hiddenText(what: string, before: unknown, after: unknown): string {
   return `${what} ${(before ?? undefined) === undefined ? "is new" : (after ?? undefined) === undefined ? "is removed" : "changes"} (value not shown)`;
 }
 
 function lineOf(value: unknown): string {
   const text = withoutSecrets(typeof value === "string" ? value : JSON.stringify(value));
-  // What cannot be seen could make it look like another text, or steer the terminal.
+  // Escape invisible characters, which could disguise the text or control the terminal.
   return text
     .replace(/\s+/g, " ")
     .replace(/[\p{Cc}\p{Cf}]/gu, (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`);
 }
 
-/** Characters are whole ones: half of an emoji is none. */
+/**
+ * Returns an excerpt from `start`, with an ellipsis at each cut. Takes code points, so that no emoji is split in half.
+ */
 function part(characters: readonly string[], start: number): string {
   const from = Math.max(start, 0);
   return `${from > 0 ? "…" : ""}${characters.slice(from, from + LONGEST).join("")}${characters.length > from + LONGEST ? "…" : ""}`;
@@ -52,7 +56,7 @@ function part(characters: readonly string[], start: number): string {
 
 const UNPINNED = /^sha256:0{64}$/;
 
-/** "image tv-goldviewfx-backend: sha256:1234… to sha256:abcd…". */
+/** Describes an image change, such as "image tv-goldviewfx-backend: sha256:1234… to sha256:abcd…". */
 export function imageWords(before: unknown, after: unknown): string {
   const [was, is] = [split(before), split(after)];
   if (!was) return `image ${short(is)}`;
@@ -82,7 +86,7 @@ function digest(version: string): string {
 
 const variableName = (path: string): string => `${path.startsWith(secretVariable("")) ? "secret" : "variable"} ${path}`;
 
-/** What a template reads: paths of Vault and of Nomad's variables, each with its keys. */
+/** Finds the Vault secrets and Nomad variables that a template reads, each with the keys that it uses. */
 function reads(text: string): Map<string, Set<string>> {
   const found = new Map<string, Set<string>>();
   for (const [, kind, path, block] of text.matchAll(
@@ -100,8 +104,8 @@ function reads(text: string): Map<string, Set<string>> {
 }
 
 /**
- * What changes in a template: first what it reads, then its text.
- * @param before the template, or its text, or nothing when it is new
+ * Describes a template change: the secrets and variables that it starts or stops reading, or else its changed lines.
+ * @param before the template object or its text; undefined if the template is new
  */
 export function templateWords(file: string, before: unknown, after: unknown): string[] {
   const [was, is] = [textOf(before), textOf(after)];
@@ -135,7 +139,7 @@ function referenceWords(
   });
 }
 
-/** "2 lines added, 1 removed", by what lines there are, wherever they stand. */
+/** Counts added and removed lines regardless of their position, such as "2 lines added, 1 line removed". */
 function lineWords(before: string, after: string): string {
   const [was, is] = [before, after].map((text) => text.split("\n"));
   const extra = (of: readonly string[], over: readonly string[]): number => {

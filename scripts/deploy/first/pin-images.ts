@@ -1,4 +1,4 @@
-/** Pins the images that have no digest yet. An existing pin never moves. */
+/** Pins the images that have no digest yet. Existing pins are never changed. */
 import committed from "../../../images.lock.json";
 import {
   imageRolesOf,
@@ -20,7 +20,10 @@ import { homeOf } from "../images/reference";
 
 export type OpenRegistry = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
-/** The tag of an unpinned image: the lock's `source`, else the one that the platform is tested with, else "latest". */
+/**
+ * Returns the tag to resolve for an unpinned image: the lock's `source`, else the tag that the platform is tested with,
+ * else "latest".
+ */
 export function tagToPin(role: ImageRole, lock: ImageLock): string {
   const container = CONTAINER_KEYS.find((key) => key === role);
   const source =
@@ -28,13 +31,14 @@ export function tagToPin(role: ImageRole, lock: ImageLock): string {
     (committed as Partial<ImageLock>)[role]?.source ??
     (METRICS_IMAGES as Partial<Record<ImageRole, { readonly tag: string }>>)[role]?.tag ??
     (container ? containerOf(container).tag : "latest");
-  // Convex's source is a description that ends with its tag, the commit.
+  // Convex's `source` is a description whose last word is the tag (a commit hash).
   return source.trim().split(/\s+/).at(-1)!;
 }
 
 /**
- * @returns one line for each image that it pinned
- * @throws ProblemError that lists every image that cannot be pinned; nothing is pinned then
+ * Resolves the missing digests and writes them to the lock file.
+ * @returns one line for each pinned image
+ * @throws ProblemError that lists every image that cannot be pinned; in that case none is pinned
  */
 export async function pinMissingImages(env: Environment, openRegistry: OpenRegistry): Promise<string[]> {
   const lock = imageLock(env);

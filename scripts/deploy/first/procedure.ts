@@ -1,4 +1,7 @@
-/** The first deploy: everything from an environment file to a healthy platform. Each step checks what exists, so a repeat resumes. */
+/**
+ * The first deploy: all steps from an environment file to a healthy platform. Each step checks what already exists, so
+ * running it again resumes it.
+ */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
@@ -25,12 +28,16 @@ import { untaintProtectedJobs } from "./protected-jobs";
 import { collectSecrets } from "./secrets";
 import { permitFirstBoot, type VolumeSystems } from "./volumes";
 
-/** Waits until the platform is seen to be healthy. @returns a summary @throws Error that lists what is unhealthy or unknown */
+/**
+ * Waits until the platform is confirmed healthy.
+ * @returns a summary
+ * @throws Error that lists the unhealthy or unknown components
+ */
 export type CheckHealth = (connection: Connection, signal: AbortSignal) => Promise<string>;
 
 export interface FirstDeployOptions {
   readonly stacks: DeployStacksOptions;
-  /** Connects with this Nomad token, or with the operator's own credentials. */
+  /** Connects with the given Nomad token or, without one, with the operator's credentials. */
   readonly connect: (nomadToken?: string) => Connection;
   readonly secrets: SecretInput;
   readonly openRegistry: OpenRegistry;
@@ -40,7 +47,10 @@ export interface FirstDeployOptions {
 
 const STORE_ACCESS = "read, create and update the secrets";
 
-/** False for a state that cannot be read: the ordinary deploy reports why. */
+/**
+ * Returns whether the first deploy has not run or not finished. Returns false if a state cannot be read, so that the
+ * regular deploy reports the error.
+ */
 export async function needsFirstDeploy(
   env: Environment,
   { terraform, synthesize }: Pick<DeployStacksOptions, "terraform" | "synthesize">,
@@ -101,14 +111,17 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
   let { secrets } = options;
   const resumed = existsSync(unfinishedFile(env));
 
-  /** Undefined until foundation has created the management token. */
+  /** Connects with Nomad's management token. Returns undefined until foundation has created that token. */
   const connectAsManager = async (): Promise<Connection | undefined> => {
     const token = (await terraform.outputs("foundation"))["management-token"];
     return token === undefined ? undefined : options.connect(token);
   };
   let connection = options.connect();
 
-  /** Empty before the store exists; undefined while a half-applied foundation leaves Nomad unreachable. */
+  /**
+   * Reads the stored secrets. Returns an empty map before the store exists, and undefined while a half-applied
+   * foundation leaves Nomad unreachable.
+   */
   const readStored = async (): Promise<ReadonlyMap<string, AtPath> | undefined> => {
     if (env.vault) return readPaths(connection.secrets(STORE_ACCESS));
     const manager = await connectAsManager();
@@ -154,7 +167,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
       async run() {
         const changed = await writeCaFile(env, terraform);
         connection = (await connectAsManager()) ?? connection;
-        // An exported token is from before foundation. Without it, each stack gets its own from foundation's state.
+        // An exported NOMAD_TOKEN predates foundation. Once it is unset, each stack reads its token from foundation's
+        // state.
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
         else write(`The other workspaces need foundation's tokens: ${gvfxFor(env.name)} hcp init --agent-pool <name>`);
         return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;

@@ -1,14 +1,14 @@
-/** How far an environment's first deploy is, by the files on this machine. */
+/** Determines the progress of an environment's first deploy from local files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 
-/** Exists from the start of a first deploy until its health check has passed. */
+/** Returns the path of the marker file that exists from the start of a first deploy until its health check passes. */
 export function unfinishedFile({ name }: Environment): string {
   return join(".gvfx", name, "first-deploy.unfinished");
 }
 
-/** Runs no program, so it does not see a state in HCP Terraform. */
+/** Returns the first deploy's progress. Checks only local files, so it does not see a state in HCP Terraform. */
 export function firstDeployProgress(env: Environment): "not begun" | "unfinished" | "done" {
   if (existsSync(unfinishedFile(env))) return "unfinished";
   const { backend } = env;

@@ -14,8 +14,9 @@ const stateSchema = z.object({
 });
 
 /**
- * Terraform taints such a job, and then refuses every plan, because prevent_destroy forbids its replacement.
- * The job is registered and Nomad keeps restarting it, so it is kept; the final health check decides.
+ * Untaints the jobs with prevent_destroy whose creation failed. While such a job is tainted, every plan fails, because
+ * it may not be replaced. The job is registered and Nomad keeps restarting it, so it is kept, and the final health
+ * check verifies it.
  * @returns the addresses that were tainted
  */
 export async function untaintProtectedJobs(

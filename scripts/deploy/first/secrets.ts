@@ -1,4 +1,7 @@
-/** Collects the operator's secrets before any machine changes, although their store may exist only after foundation. */
+/**
+ * Collects the operator's secrets before any machine is changed, although the secret store may not exist until
+ * foundation is deployed.
+ */
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
 import { Interrupted } from "../../command/errors";
@@ -18,7 +21,7 @@ export async function collectSecrets(
   input: SecretInput,
 ): Promise<SecretInput> {
   const state = stateOf(env, stored);
-  // Throws now, and not after foundation, if the file misspells a secret that would otherwise be generated.
+  // If the dotenv file misspells a secret that would otherwise be generated, throw now rather than after foundation.
   for (const one of state.secrets) if (one.state === "missing") await askFrom(input)(one.secret, false);
   const required = needsOf(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const wanted = new Set(

@@ -1,4 +1,4 @@
-/** Permits the first boot of the data node's volumes, once in an environment's life. */
+/** Permits the data node's empty volumes to be initialized, which is allowed only once per environment. */
 import { volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { kvPaths } from "../../../contracts/kv";
 import { ProblemError } from "../../../contracts/problem";
@@ -36,20 +36,27 @@ export function volumeSystems(connection: Connection, terraform: Pick<Terraform,
   };
 }
 
-/** What each job's guard takes for data (constructs/jobs/first-boot.ts). */
+/**
+ * The stateful jobs, each with the shell test by which its start-up guard detects existing data
+ * (constructs/jobs/first-boot.ts).
+ */
 const VOLUMES = [
   { job: JOBS.postgres, hasData: "-s pgdata/PG_VERSION" },
   { job: JOBS.objectstore, hasData: "-d .minio.sys" },
 ] as const;
-/** Covers a pause at the confirmation and the download of images. A resumed deploy renews it. */
+/**
+ * How long a first-boot permit is valid: enough for a pause at the confirmation prompt and for image pulls. A resumed
+ * deploy renews it.
+ */
 const PERMIT_VALIDITY = Duration.hours(6);
 const STATES = ["data", "permitted", "empty"];
 
 /**
- * Safe to repeat: the record in Consul is written after the permits, and before any job can consume them.
- * @param options.resumed an earlier first deploy stopped before the platform was healthy
- * @returns what it found or did
- * @throws ProblemError when a volume is empty although the platform has run before
+ * Writes a permit file that lets each empty volume be initialized. Safe to repeat: the record in Consul is written
+ * after the permits, and before any job can consume them.
+ * @param options.resumed true if an earlier first deploy stopped before the platform was healthy
+ * @returns a message for the operator
+ * @throws ProblemError if a volume is empty although the platform has run before
  */
 export async function permitFirstBoot(
   env: Environment,
@@ -92,7 +99,7 @@ async function inspectVolumes(
   const lines = await onDataNode(
     VOLUMES.map(
       ({ job, hasData }, at) =>
-        // Without root's rights, Postgres' folder would look empty.
+        // Report missing permissions: without root, the Postgres folder would appear empty.
         `if ! cd ${quoted(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
 elif [ ${hasData} ]; then echo ${job}=data
 elif [ -e ${FIRST_BOOT_PERMIT} ]; then echo ${job}=permitted
@@ -111,13 +118,19 @@ else echo ${job}=empty; fi`,
   });
 }
 
-/** For environments of earlier releases, and of cdktf alone, which have no record. */
+/**
+ * Returns evidence of an earlier boot if the cutover stack's Consul key exists. Environments deployed by earlier
+ * releases, or by cdktf alone, have no first-boot record.
+ */
 async function findCutoverKey(env: Environment, { consul }: VolumeSystems): Promise<string | undefined> {
   const { workerOwner } = kvPaths(env.nomad.namespace);
   return (await consul().read(workerOwner)) && `Consul has the cutover stack's key ${workerOwner}`;
 }
 
-/** Every other job is deployed after the two with volumes. */
+/**
+ * Returns evidence of an earlier boot if a stateless job is known, since those are deployed after the two jobs with
+ * volumes.
+ */
 async function findLaterJob({ knownJobs }: VolumeSystems): Promise<string | undefined> {
   const known = await knownJobs();
   const later = Object.values(JOBS).find((job) => !STATEFUL_JOBS.includes(job) && known.includes(job));

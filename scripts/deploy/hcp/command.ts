@@ -1,4 +1,4 @@
-/** `gvfx hcp`: HCP Terraform, or Terraform Enterprise, made ready for an environment. */
+/** `gvfx hcp`: sets up HCP Terraform or Terraform Enterprise as an environment's state backend. */
 import { Command } from "commander";
 import { readConsulToken } from "../../systems/client-variables";
 import type { Environment } from "../../../environments/schema";
@@ -16,7 +16,7 @@ import { hostTokenVariable } from "../../systems/terraform/token";
 import { wantedWorkspaces, type HcpBackend } from "./wanted";
 
 export interface HcpDependencies extends CommandIo {
-  /** @default by TLS at the backend's host */
+  /** Creates the API client. @default an HTTPS client for the backend's hostname */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
 }
 
@@ -26,7 +26,10 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
   const command = declareExitCodes(new Command("hcp"), { onError: EXIT.failed }).description(
     "set up HCP Terraform as the state backend",
   );
-  /** @param may what the token must be good for */
+  /**
+   * Returns the HCP backend settings and the operator's API token.
+   * @param may the permission that the token needs, for the error message
+   */
   const login = (
     { env, variables }: CommandContext,
     may: string,

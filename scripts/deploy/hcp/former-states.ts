@@ -1,4 +1,6 @@
-/** Imported by the main.ts of release 6530c7e, of which an operator may have a copy. */
+/**
+ * Compatibility module: the main.ts of release 6530c7e imports it, and an operator may still have a copy of that file.
+ */
 import { requireExistingState } from "../../systems/terraform/former-states";
 
 /** @deprecated Use `requireExistingState` of scripts/systems/terraform/former-states. */

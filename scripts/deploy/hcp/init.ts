@@ -1,4 +1,7 @@
-/** Brings HCP Terraform to what an environment needs: looks first, changes only what differs, and can be repeated at any point. */
+/**
+ * Reconciles HCP Terraform with an environment's needs. Reads the current settings, changes only what differs, and is
+ * safe to repeat.
+ */
 import type { HcpClient, Workspace } from "../../systems/hcp";
 import { SETTINGS, type WantedVariable, type WantedWorkspace } from "./wanted";
 
@@ -7,22 +10,26 @@ export interface InitOptions {
   readonly project: string;
   readonly agentPool: string;
   readonly workspaces: readonly WantedWorkspace[];
-  /** The operator's shell. */
+  /** The operator's environment variables, which supply the values of workspace variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** Look only: say what would be done. */
+  /** Reports the changes without making them. */
   readonly dryRun: boolean;
-  /** Gets each change, as it is done or would be. */
+  /** Prints each change as it is made, or as it would be made in a dry run. */
   readonly say: (line: string) => void;
 }
 
 export interface Initialized {
-  /** How many changes were made, or would be. */
+  /** Number of changes made, or planned in a dry run. */
   readonly changes: number;
-  /** Variables that a run needs and nobody has given. */
+  /** Required workspace variables for which no value was provided. */
   readonly missing: readonly { readonly workspace: string; readonly variable: WantedVariable }[];
 }
 
-/** @throws Error when the agent pool is not there, or HCP Terraform refuses; what was done stays, and the same command goes on */
+/**
+ * Creates or updates the project, workspaces, state sharing, run triggers and variables.
+ * @throws Error if the agent pool does not exist, or HCP Terraform rejects a request. Completed changes are kept, and a
+ * rerun resumes.
+ */
 export async function initializeHcp({
   client,
   project,
@@ -124,7 +131,7 @@ export async function initializeHcp({
   return { changes, missing };
 }
 
-/** What is otherwise than it must be, in words. */
+/** Describes each workspace setting that differs from the desired value. */
 function differences(
   { attributes, projectId, agentPoolId }: Workspace,
   poolId: string,

@@ -1,4 +1,7 @@
-/** Moves states from files to workspaces. Looks at all of them first, and can be repeated at any point. */
+/**
+ * Migrates local state files to HCP Terraform workspaces. Validates all of them before moving any, and is safe to
+ * repeat.
+ */
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -22,7 +25,7 @@ export interface MoveOptions {
   readonly client: Pick<HcpClient, "workspace" | "state" | "writeState">;
   readonly workspacePrefix: string;
   readonly states: readonly FormerState[];
-  /** How a missing workspace is made. */
+  /** The command that creates a missing workspace, for error messages. */
   readonly init: string;
   readonly say: (line: string) => void;
 }
@@ -32,11 +35,15 @@ interface Look extends FormerState {
   readonly id: string;
   readonly text: string;
   readonly state: State;
-  /** Why it is not to be written: the workspace has it. */
+  /** Set if the workspace already has this state or a newer one: the message to print instead of uploading. */
   readonly there: string | undefined;
 }
 
-/** @throws Error when one of them cannot be moved, before anything is; or when HCP Terraform refuses, after what it said it has */
+/**
+ * Uploads each state, verifies it by reading it back, and renames its file.
+ * @throws Error before any upload if a state cannot be moved, or later if HCP Terraform rejects one; the states already
+ * reported stay moved
+ */
 export async function moveStates({ client, workspacePrefix, states, init, say }: MoveOptions): Promise<void> {
   const looks = await Promise.all(
     states.map((former) =>
@@ -99,7 +106,11 @@ async function look(
   };
 }
 
-/** @returns how the workspace has the state already; undefined where it has an older one of the same */
+/**
+ * Compares a local state with the workspace's.
+ * @returns a message if no upload is needed, or undefined if the workspace has an older serial of the same lineage
+ * @throws UserError if the two states conflict
+ */
 function compared(
   state: State,
   current: State | undefined,
@@ -107,7 +118,7 @@ function compared(
   workspace: string,
   init: string,
 ): string | undefined {
-  // Terraform's own migration begins a new lineage.
+  // Compare content first, because Terraform's own state migration starts a new lineage.
   if (current && sameContent(state, current)) return `workspace ${workspace} already has this state`;
   if (current?.lineage !== state.lineage || current.serial === state.serial)
     throw new UserError(

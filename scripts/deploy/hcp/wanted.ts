@@ -1,4 +1,4 @@
-/** What HCP Terraform must have for an environment. Pure. */
+/** The HCP Terraform workspaces, settings and variables that an environment needs. Has no side effects. */
 import { existsSync } from "node:fs";
 import { STACK_IDS } from "../../../contracts/stacks";
 import type { Environment } from "../../../environments/schema";
@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 export type StackId = (typeof STACK_IDS)[number];
 export type HcpBackend = Extract<Environment["backend"], { kind: "hcp" }>;
 
-/** An operator confirms each run, and an agent on the tailnet executes it. */
+/** Settings of every workspace: an operator confirms each run, and an agent on the tailnet executes it. */
 export const SETTINGS = {
   "execution-mode": "agent",
   "auto-apply": false,
@@ -18,7 +18,10 @@ export const SETTINGS = {
   "terraform-version": "~> 1.11.0",
 } as const;
 
-/** Stacks that read another one's outputs: the authority of Nomad's certificates, unless the environment's file has it. */
+/**
+ * For each stack, the stacks that read its outputs. The only shared output is Nomad's CA certificate, unless the
+ * environment's CA file provides it.
+ */
 const READERS: Readonly<Record<StackId, readonly StackId[]>> = {
   foundation: ["data-plane", "app", "cutover"],
   "data-plane": [],
@@ -26,7 +29,10 @@ const READERS: Readonly<Record<StackId, readonly StackId[]>> = {
   cutover: [],
 };
 
-/** Stacks whose apply starts a run of this one, which then waits for confirmation. Only an operator starts runs of cutover. */
+/**
+ * For each stack, the stacks whose apply triggers a run of it, which then waits for confirmation. Only an operator
+ * starts runs of cutover.
+ */
 const TRIGGERED_BY: Readonly<Record<StackId, readonly StackId[]>> = {
   foundation: [],
   "data-plane": ["foundation"],
@@ -37,23 +43,23 @@ const TRIGGERED_BY: Readonly<Record<StackId, readonly StackId[]>> = {
 export interface WantedVariable {
   readonly key: string;
   readonly purpose: string;
-  /** Variables of the operator's shell that may hold it; the first one that is set counts. */
+  /** Environment variables that may supply the value. The first that is set wins. */
   readonly from: readonly string[];
 }
 
 export interface WantedWorkspace {
   readonly stack: StackId;
   readonly name: string;
-  /** Names of workspaces that may read its state. */
+  /** Names of the workspaces that may read this workspace's state. */
   readonly readers: readonly string[];
-  /** Names of workspaces whose apply starts a run of it. */
+  /** Names of the workspaces whose apply triggers a run of this workspace. */
   readonly triggeredBy: readonly string[];
   readonly variables: readonly WantedVariable[];
 }
 
 /**
- * Workspaces in the order of the stacks' dependencies.
- * @param authorityKnown whether the environment's file has the authority, so no stack reads another one's state
+ * Returns the desired workspaces, in the stacks' dependency order.
+ * @param authorityKnown true if the environment's CA file exists, so that no stack needs to read another's state
  */
 export function wantedWorkspaces(
   env: Environment,
@@ -70,7 +76,10 @@ export function wantedWorkspaces(
   }));
 }
 
-/** Credentials that a stack's providers read from the environment of a run. Each workspace has its own: a run of app cannot do what one of foundation can. */
+/**
+ * Lists the credentials that a stack's providers read from a run's environment. Each workspace has its own, so a run of
+ * app lacks foundation's privileges.
+ */
 function variablesOf(env: Environment, stack: StackId): WantedVariable[] {
   const one = (key: string, purpose: string): WantedVariable => ({
     key,

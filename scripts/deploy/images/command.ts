@@ -1,4 +1,7 @@
-/** `gvfx images`: builds images from a commit, pushes them once, and pins the digests that the registry has. */
+/**
+ * `gvfx images`: builds images from a commit, pushes them under immutable tags, and pins the digests that the registry
+ * reports.
+ */
 import { resolve as absolute } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
@@ -22,7 +25,7 @@ import { homeOf } from "./reference";
 import { revisionTag } from "./revision";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
-/** The app's own: role, and the name that images/build.mjs builds it under. */
+/** Maps each of the app's image roles to its name in images/build.mjs. */
 const APP: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
   backend: "backend",
   frontend: "frontend",
@@ -32,13 +35,13 @@ type AppRole = keyof typeof APP;
 const APP_ROLES = Object.keys(APP) as AppRole[];
 
 export interface ImagesDependencies extends CommandIo {
-  /** @default this machine's */
+  /** The Docker client. @default the local Docker daemon */
   readonly engine?: PushOptions["engine"];
-  /** @default with the operator's credentials for that registry */
+  /** Opens a registry client. @default authenticates with the operator's credentials for that registry */
   readonly registry?: (connection: Connection, host: string) => ReturnType<PushOptions["registry"]>;
-  /** @default images/build.mjs */
+  /** Builds the images. @default runs images/build.mjs */
   readonly build?: (args: readonly string[], say: (line: string) => void) => Promise<unknown>;
-  /** @default the commit of the folder */
+  /** Derives the image tag from a checkout. @default its Git commit */
   readonly tagOf?: typeof revisionTag;
   readonly wait?: (ms: number) => Promise<void>;
 }
@@ -81,7 +84,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
       .addOption(new Option("--only <role...>", "only these images").choices(APP_ROLES))
       .option("--allow-dirty", "accept uncommitted changes, and mark them in the tag", false);
 
-  /** Pins the digests in the lock file, and says how to see what a deploy would change. */
+  /** Writes the digests to the lock file, and prints them with the next step. */
   const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
     const file = lockFileOf(env);
     const changed = updateLock(file, entries);
@@ -208,8 +211,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
           );
         const platform = nodePlatform(env);
         const home = homeOf(origin);
-        // By the platform's own digest where possible: the engine may hold another platform under the index's digest.
-        // Where only the engine can log in to the origin, it selects the platform itself.
+        // Pull by the platform-specific digest if possible: Docker may have cached another platform under the index
+        // digest. If only Docker can log in to the source registry, it selects the platform itself.
         const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);

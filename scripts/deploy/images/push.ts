@@ -1,4 +1,7 @@
-/** Pushes images to a registry. A tag is never moved to another image, a broken push is tried again, and the registry must confirm the digest. */
+/**
+ * Pushes images to a registry. Never moves a tag to another image, retries a failed push, and verifies the digest in
+ * the registry.
+ */
 import type { LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
@@ -9,27 +12,28 @@ import { homeOf } from "./reference";
 export interface PushOptions {
   readonly engine: Pick<Engine, "call">;
   readonly registry: (host: string) => Pick<RegistryClient, "digest" | "platforms">;
-  /** Of the nodes, for example "linux/amd64". */
+  /** The nodes' platform, such as "linux/amd64". */
   readonly platform: string;
   readonly say: (line: string) => void;
   readonly wait: (ms: number) => Promise<void>;
 }
 
-/** A connection that breaks, a registry that restarts. */
+/** Maximum number of push attempts, to survive a dropped connection or a registry restart. */
 const TRIES = 4;
 const FIRST_PAUSE_MS = 2_000;
 
-/** Repository of a reference with a tag, and the tag. */
+/** Splits a tagged image reference into repository and tag. */
 function split(reference: string): readonly [repository: string, tag: string] {
   const at = reference.lastIndexOf(":");
   return [reference.slice(0, at), reference.slice(at + 1)];
 }
 
 /**
- * Pushes an image of this machine's engine under a new tag, or finds it in the registry under this tag.
- * @param reference repository with a tag, as the engine knows it
- * @returns for the lock file
- * @throws Error when the tag is another image's, the push fails, or the registry then has another one
+ * Pushes a local image under a new tag, unless the registry already has the same image under that tag.
+ * @param reference `repository:tag` of the image in the local Docker daemon
+ * @returns the entry for the lock file
+ * @throws Error if the tag belongs to another image, the push fails, or the registry reports a different digest
+ * afterwards
  */
 export async function pushImage(
   reference: string,
@@ -43,7 +47,8 @@ export async function pushImage(
     throw new Error(
       `${reference} is not in the local Docker daemon; build it first: gvfx images build --source <checkout>`,
     );
-  // Before the push, which would use up the tag. The containerd image store may name no platform, so the registry is checked too.
+  // Check the platform before the push, after which the tag cannot be reused. The containerd image store may report no
+  // platform, so the registry is checked too.
   const local = (
     await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])
   ).output.trim();
@@ -78,7 +83,10 @@ export async function pushImage(
   return lockEntry(digest);
 }
 
-/** Digests that the engine has seen of an image in a repository; undefined when it has no such image. */
+/**
+ * Returns the digests that Docker has recorded for a local image in `repository`, or undefined if the image does not
+ * exist locally.
+ */
 async function repoDigests(
   engine: PushOptions["engine"],
   reference: string,
@@ -91,7 +99,10 @@ async function repoDigests(
   );
 }
 
-/** Retries a broken push, but not a denied one. @returns the digest that the engine reports */
+/**
+ * Pushes an image, and retries every failure except denied access.
+ * @returns the digest that Docker reports
+ */
 export async function pushWithRetries(
   reference: string,
   { engine, say, wait }: Omit<PushOptions, "registry" | "platform">,

@@ -1,14 +1,17 @@
-/** Where an image is: its registry, and its name there. */
+/** Splits an image name into its registry host and repository. */
 import { DOCKER_HUB, registryName } from "../../systems/registry";
 
 export interface Home {
-  /** With its port, as RegistryClient takes it. */
+  /** The registry's host, including any port, as RegistryClient expects it. */
   readonly host: string;
-  /** Without the host. */
+  /** The repository path, without the host. */
   readonly repository: string;
 }
 
-/** "postgres" is docker.io's library/postgres; a first part with a dot or a port is a registry. */
+/**
+ * Parses an image name by Docker's rules: "postgres" means docker.io's library/postgres, and a first component with a
+ * dot or a port is a registry.
+ */
 export function homeOf(image: string): Home {
   const [first, ...rest] = image.split("/");
   const named = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");

@@ -1,9 +1,13 @@
-/** The tag of what is built from a checkout: its commit, so a tag never means two things. */
+/** Derives an image tag from a checkout's commit, so that a tag identifies exactly one source revision. */
 import { spawnSync } from "node:child_process";
 import { ProblemError } from "../../../contracts/problem";
 import { pluralize } from "../../command/format";
 
-/** @param args of git, without the folder @returns undefined when it fails @throws Error when it cannot be started */
+/**
+ * Runs git in `folder`.
+ * @returns its output, or undefined if it exits with an error
+ * @throws Error if git cannot be started
+ */
 export type Git = (folder: string, args: readonly string[]) => string | undefined;
 
 export const git: Git = (folder, args) => {
@@ -17,8 +21,9 @@ export const git: Git = (folder, args) => {
 };
 
 /**
- * @param allowDirty take a checkout with changes, under a tag that says so and when
- * @throws Error when the folder is no checkout, or has changes
+ * Returns the checkout's commit hash, for use as an image tag.
+ * @param allowDirty accept uncommitted changes, and append "-dirty-" and a timestamp to the tag
+ * @throws Error if the folder is not a checkout, or has uncommitted changes without `allowDirty`
  */
 export function revisionTag(
   folder: string,

@@ -13,12 +13,18 @@ export interface FoundNode extends NodeFacts {
   readonly device: Device;
 }
 
-/** Consul's node name, since the worker's lease is a session on that node; otherwise the name in the tailnet. */
+/**
+ * Returns the node's name for the environment file: its Consul node name, because the worker's lease is a session on
+ * that node, or else its tailnet name.
+ */
 export function nodeName({ consul, device }: FoundNode): string {
   return machineName("").safeParse(consul?.Config.NodeName).data ?? device.name;
 }
 
-/** @throws UserError when the nodes disagree: an environment has one value for all */
+/**
+ * Returns the value that all nodes share.
+ * @throws UserError if they differ, because an environment has one value for all nodes
+ */
 export function commonValue<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
   if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
   throw new UserError(
@@ -27,14 +33,20 @@ export function commonValue<T>(what: string, values: readonly (readonly [node: s
   );
 }
 
-/** The servers' tailnet addresses; undefined when there is no agent, or a server is known by another address only. */
+/**
+ * Returns the Consul servers' tailnet addresses, or undefined if no agent was found or a server has no known tailnet
+ * address.
+ */
 export function findConsulServers(nodes: readonly FoundNode[]): string[] | undefined {
   const peers = [...new Set(nodes.flatMap(({ consul }) => consul?.peers ?? []))];
   const servers = peers.map((peer) => nodes.find(({ consul }) => consul?.Member.Addr === peer)?.device.address ?? peer);
   return servers.length > 0 && servers.every(inTailnet) ? servers.sort() : undefined;
 }
 
-/** @param agents every agent that was read, those on the nodes included */
+/**
+ * Builds the environment's `consul` section.
+ * @param agents every Consul agent that was queried, including those on the nodes
+ */
 export function consulSection(
   nodes: readonly FoundNode[],
   servers: readonly string[],
@@ -63,7 +75,7 @@ export function consulSection(
   };
 }
 
-/** What the operator must change in Consul. Doctor prints the settings. */
+/** Lists the changes that the operator must make in Consul. `gvfx doctor` prints the exact settings. */
 export function consulNotes(nodes: readonly FoundNode[], agents: readonly ConsulAgent[]): string[] {
   const open = agents.filter(
     ({ DebugConfig }) => !DebugConfig.ACLsEnabled || DebugConfig.ACLResolverSettings.ACLDefaultPolicy !== "deny",
@@ -93,7 +105,9 @@ export function withNomad(nodes: readonly FoundNode[]): NomadNode[] {
   return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
 }
 
-/** The node's Nomad reservations that exceed the platform's defaults; undefined when there is none. */
+/**
+ * Returns the node's existing Nomad reservations that exceed the platform's defaults, or undefined if there are none.
+ */
 export function keepReservations({
   nomad,
 }: FoundNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
@@ -112,13 +126,13 @@ export interface FoundNomad {
   readonly region: string;
   readonly datacenter: string;
   readonly dataDir: string;
-  /** The other clients, by tailnet address. */
+  /** Tailnet addresses of the Nomad clients other than the platform's nodes. */
   readonly clients: readonly string[];
-  /** Names of other clients that are not in the tailnet. */
+  /** Names of the other Nomad clients that match no tailnet device. */
   readonly unmatched: readonly string[];
 }
 
-/** @returns undefined when no node runs Nomad */
+/** Summarizes the Nomad cluster that already runs on the nodes. Returns undefined if no node runs Nomad. */
 export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundNomad | undefined {
   const found = withNomad(nodes);
   if (found.length === 0) return undefined;
@@ -138,7 +152,7 @@ export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundN
     .filter(({ address }) => !nodes.some(({ device }) => device.address === address));
   return {
     region: common("region", "Region"),
-    // The first is an app node's where there is one; the witness runs no jobs.
+    // App nodes come first, so their datacenter is preferred: the witness runs no jobs.
     datacenter: found[0].nomad.Datacenter,
     dataDir: common("data directory", "DataDir"),
     clients: [...new Set(others.flatMap(({ address }) => address ?? []))].sort(),

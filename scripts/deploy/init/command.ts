@@ -25,13 +25,13 @@ import { renderSource } from "./source";
 import { formatSummary } from "./summary";
 import { tailscaleCli } from "./tailnet";
 
-/** Searching a home folder for the checkout takes longest. */
+/** Timeout of each SSH script. The slowest one searches a home folder for the app's checkout. */
 const SCRIPT_TIMEOUT_MS = 90_000;
 
 export interface InitDependencies extends CommandIo, Partial<Sources> {
-  /** @default the terminal, if there is one */
+  /** Asks the operator a question. @default a terminal prompt if standard input is a TTY */
   readonly prompt?: Prompt;
-  /** Checks which programs this machine has. @default starts them */
+  /** Runs a program, to check which prerequisites are installed. @default starts a real process */
   readonly run?: RunProgram;
 }
 
@@ -102,7 +102,8 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
       say: io.say,
       note: (text) => void notes.push(text),
     });
-    // An installed package's own lock file would be lost with node_modules.
+    // Outside a checkout, keep the lock file in the project: one inside the installed package would be lost with
+    // node_modules.
     const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly Override[]): EnvironmentFile => applyOverrides({ ...found, images }, changes);
     const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
@@ -119,7 +120,7 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
   }
 }
 
-/** Applies the checks that every later command applies. */
+/** Validates the new environment file with the same checks that every later command applies. */
 function validate(name: string, file: EnvironmentFile): Environment {
   const refuse = (lines: readonly string[]): never => {
     throw new UserError(
@@ -146,7 +147,7 @@ function parseName(text: string): string {
 }
 
 function parseMirror(text: string): string {
-  // The URL is written into the file, which is committed.
+  // Reject credentials and queries, because the URL is written into the environment file, which is committed.
   if (!/^https?:\/\/[^@?#]+$/.test(text) || !URL.canParse(text))
     throw new InvalidArgumentError("must be an http or https URL without credentials or a query.");
   return text.replace(/\/+$/, "");

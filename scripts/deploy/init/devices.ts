@@ -1,14 +1,15 @@
-/** Finds the device that the operator means, and lists devices. */
+/** Looks up tailnet devices by name or address, and formats device lists. */
 import { UserError } from "../../command/errors";
 import type { Device, Tailnet } from "./tailnet";
 
-/** Rows of a list: about one screen. */
+/** Maximum number of rows in a device list: about one terminal screen. */
 const MAX_LISTED = 20;
 
 const isUsable = ({ expired, shared }: Device): boolean => !expired && !shared;
 
 /**
- * A reinstalled machine joins as "name-1" and keeps its host name, so a device with the exact name wins only while it is online.
+ * Returns the devices that match a name or address. A reinstalled machine joins as "name-1" and keeps its host name, so
+ * a device with the exact name wins only while it is online.
  * @param word a tailnet name, host name or address
  */
 export function matchDevices({ devices }: Tailnet, word: string): Device[] {
@@ -43,7 +44,10 @@ export function findDevice(tailnet: Tailnet, word: string): Device {
   return device;
 }
 
-/** @param wanted a name that was not found; a long list keeps the names that are most like it */
+/**
+ * Formats devices as a table.
+ * @param wanted a name that was not found. If the list is truncated, the most similar names are kept.
+ */
 export function formatDevices(devices: readonly Device[], wanted: string = ""): string {
   const pairs = [...wanted.toLowerCase().matchAll(/(?=(..))/g)].map(([, pair]) => pair);
   const rank = (device: Device): number =>

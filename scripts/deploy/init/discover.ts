@@ -1,4 +1,4 @@
-/** Builds an environment file from the operator's answers and from what the machines report. It only reads. */
+/** Builds an environment file from the operator's answers and from what the machines report. Changes nothing. */
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { EnvironmentFile } from "../../../environments/schema";
 import {
@@ -38,7 +38,7 @@ import type { Interview } from "./questions";
 import { readChecksum, sortVersions, type Download } from "./releases";
 import { readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
 
-/** Everything outside this process that discovery reads. */
+/** The external systems that discovery reads. Tests can replace them. */
 export interface Sources {
   readonly tailscale: TailscaleCli;
   readonly keyScan: KeyScan;
@@ -51,18 +51,18 @@ export interface Discovery extends Sources {
   readonly interview: Interview;
   readonly overrides: readonly Override[];
   readonly acceptHostKeys: boolean;
-  /** Base URL of a mirror of the release site. */
+  /** Base URL of a mirror of releases.hashicorp.com. */
   readonly releases: string | undefined;
   readonly variables: Variables;
-  /** PEM of the CA of Consul's certificates. */
+  /** The CA certificate that verifies Consul's TLS certificates, as PEM. */
   readonly consulCa: string | undefined;
-  /** Shows progress. */
+  /** Prints a progress message. */
   readonly say: (text: string) => void;
-  /** Records something that the operator has to know or do. */
+  /** Records a note or follow-up task for the final summary. */
   readonly note: (text: string) => void;
 }
 
-/** The migration plan's tag names. Only one environment in a tailnet can have them. */
+/** The tailnet tags that the migration plan specifies. Only one environment per tailnet can use them. */
 const PLAN_TAGS = { server: "tag:nomad-server", client: "tag:nomad-client", app: "tag:gvfx-app", db: "tag:gvfx-db" };
 
 export interface Discovered {
@@ -221,7 +221,10 @@ async function discoverNomad(
   return { region, datacenter, dataDir, adopt: { clients: [...clients] } };
 }
 
-/** The first deploy does not need the checkout, so not finding it is only noted. */
+/**
+ * Finds and inspects the app's checkout on the legacy host. The first deploy does not need it, so a missing checkout
+ * only produces a note.
+ */
 async function discoverCheckout(context: Discovery, target: SshTarget): Promise<Checkout | undefined> {
   const onLegacy = (script: string): Promise<string[]> => context.script(target, script);
   const { interview, note, say } = context;

@@ -5,7 +5,10 @@ import { run } from "../../systems/run";
 import { fingerprint, type SshTarget } from "../../systems/ssh";
 import type { Interview } from "./questions";
 
-/** In the order in which Terraform's SSH client negotiates them. It compares only the first that a machine has. */
+/**
+ * Host key types and their files, in the order in which Terraform's SSH client negotiates them. It verifies only the
+ * first type that a machine offers.
+ */
 const KEY_FILES = {
   "ecdsa-sha2-nistp256": "ssh_host_ecdsa_key.pub",
   "ssh-rsa": "ssh_host_rsa_key.pub",
@@ -14,7 +17,7 @@ const KEY_FILES = {
 
 export type SshAddress = Omit<SshTarget, "hostKey">;
 
-/** Lines in the format of known_hosts. */
+/** Fetches a machine's SSH host keys, as lines in known_hosts format. */
 export type KeyScan = (address: SshAddress) => Promise<string>;
 
 export const sshKeyscan: KeyScan = async ({ host, port }) => {
@@ -22,7 +25,10 @@ export const sshKeyscan: KeyScan = async ({ host, port }) => {
   return (await run("ssh-keyscan", args, { accept: [0, 1] })).output;
 };
 
-/** @throws UserError when the machine shows no usable key */
+/**
+ * Returns the address with the host key that Terraform will verify.
+ * @throws UserError if the machine offers no supported key
+ */
 export async function readHostKey(scan: KeyScan, address: SshAddress): Promise<SshTarget> {
   const keys = (await scan(address))
     .split("\n")

@@ -1,4 +1,7 @@
-/** Finds the app's checkout on the legacy host, and what the data move needs from it. No password leaves that host. */
+/**
+ * Finds the app's checkout on the legacy host, and reads the settings that the data move needs. No password leaves that
+ * host.
+ */
 import { quoted } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
@@ -6,7 +9,7 @@ import { inCheckout } from "../../systems/legacy/shell";
 
 const MARKER = "scripts/daemonize-backend.sh";
 
-/** Prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
+/** Shell script that prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
 export const FIND_CHECKOUTS = inCheckout(
   ".",
   String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${MARKER}' -print 2>/dev/null |
@@ -16,7 +19,7 @@ while IFS= read -r file; do
 done`,
 );
 
-/** The checkouts whose worker runs; without any, all of them. */
+/** Returns the folders of the checkouts whose worker is running, or of all checkouts if none is. */
 export function parseCheckouts(lines: readonly string[]): string[] {
   const running = valuesOf(lines, "running");
   return running.length > 0 ? running : valuesOf(lines, "idle");
@@ -43,7 +46,7 @@ export interface Checkout {
   readonly dataMove: NonNullable<EnvironmentFile["dataMove"]>;
 }
 
-/** @returns undefined when the folder is no checkout of the app */
+/** Parses the output of `checkoutScript`. Returns undefined if the folder is not a checkout of the app. */
 export function parseCheckout(lines: readonly string[]): Checkout | undefined {
   const value = (key: string): string | undefined => valuesOf(lines, key)[0] || undefined;
   const [folder, repository, revision, schema] = ["folder", "repository", "revision", "schema"].map(value);

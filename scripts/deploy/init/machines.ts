@@ -1,4 +1,4 @@
-/** Which of the tailnet's devices are the nodes, the witness and the legacy host, and how SSH reaches them. */
+/** Selects the tailnet devices for the app nodes, the witness and the legacy host, with their SSH addresses. */
 import { port } from "../../../contracts/units";
 import type { Path } from "../../../environments/schema/paths";
 import { UserError } from "../../command/errors";
@@ -14,12 +14,12 @@ export interface Machine {
   readonly ssh: SshAddress;
 }
 
-/** Where each machine stands in the environment. */
+/** Path of each machine's section in the environment file: the two app nodes, the witness and the legacy host. */
 const PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
 
 /**
- * @param localUser logs in to the legacy host when that is this machine
- * @returns the two app nodes, the witness and the legacy host
+ * @param localUser the SSH user for the legacy host, if that is this machine
+ * @returns the two app nodes, the witness and the legacy host, in this order
  */
 export async function chooseMachines(
   tailnet: Tailnet,

@@ -1,4 +1,4 @@
-/** Raises the app's memory limits to what it needs, as far as the app nodes allow. */
+/** Raises the app's memory limits to its requirements, as far as the app nodes' memory allows. */
 import type { Environment } from "../../../environments/schema";
 import { formatMib, planMemory } from "../../systems/app/memory-limits";
 import type { Override } from "./overrides";

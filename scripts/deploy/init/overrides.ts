@@ -1,4 +1,4 @@
-/** `--set path=value`: any field of the environment file, applied before validation. */
+/** Implements `--set path=value`, which overrides any field of the environment file before validation. */
 import { InvalidArgumentError } from "commander";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { formatPath, isGroup, valueAt, type Path } from "../../../environments/schema/paths";
@@ -8,14 +8,16 @@ import { parseJson } from "../../command/json";
 
 export interface Override {
   readonly path: readonly (string | number)[];
-  /** Undefined removes the field. */
+  /** The new value. Undefined removes the field. */
   readonly value: unknown;
 }
 
-/** Groups that lose default values once the file writes them (environments/with-defaults.ts). */
+/**
+ * Matches the objects whose defaults are replaced, not merged, once the file sets them (environments/with-defaults.ts).
+ */
 const REPLACED_GROUP = /^(resources\.\w+|legacy\.commands)$/;
 
-/** Commander's reader of a repeated option. */
+/** Parses one `--set` argument and appends it to the earlier ones, as Commander expects for a repeatable option. */
 export function parseOverride(text: string, earlier: readonly Override[] = []): Override[] {
   const [, field, written] = /^([A-Za-z]\w*(?:\.[A-Za-z\d]\w*|\[\d+\])*)=(.*)$/s.exec(text) ?? [];
   if (!field)
@@ -25,20 +27,23 @@ export function parseOverride(text: string, earlier: readonly Override[] = []): 
   const json = parseJson(written);
   if (json === undefined && /^[[{]/.test(written))
     throw new InvalidArgumentError(`the value is not valid JSON; quote it for the shell: --set '${field}=["a","b"]'.`);
-  // The app's settings are always text, and so is a checksum that happens to read as a number.
+  // Keep as text the app's settings, which are always strings, and a checksum that happens to parse as a number.
   const isText = (path[0] === "tuning" && path.length === 3) || (typeof json === "number" && `${json}` !== written);
   const value = json === undefined || (isText && typeof json !== "string") ? written : json;
   return [...earlier, { path, value: json === null ? undefined : value }];
 }
 
-/** What the overrides say about a field, for discovery that depends on it. */
+/** Returns the value that the overrides set for a field, as text, for the discovery steps that depend on it. */
 export function findOverride(overrides: readonly Override[], path: Path): string | undefined {
   const last = overrides.findLast((override) => override.path.every((part, i) => part === path[i]));
   const value = last && valueAt(last.value, path.slice(last.path.length));
   return typeof value === "string" || typeof value === "number" ? `${value}` : undefined;
 }
 
-/** @throws UserError when a path leads into a plain value, or past the end of a list */
+/**
+ * Returns a copy of the environment file with the overrides applied.
+ * @throws UserError if a path leads into a scalar, or past the end of a list
+ */
 export function applyOverrides(file: EnvironmentFile, overrides: readonly Override[]): EnvironmentFile {
   const result = structuredClone(file);
   for (const { path, value } of overrides) {
@@ -59,7 +64,7 @@ export function applyOverrides(file: EnvironmentFile, overrides: readonly Overri
 
 type Container = Record<string | number, unknown>;
 
-/** The group or list that holds the last part of `path`, created where it is missing. */
+/** Returns the object or list that contains the last part of `path`, creating missing containers on the way. */
 function openGroup(file: object, path: Override["path"]): Container {
   let at: unknown = file;
   for (const [i, part] of path.entries()) {

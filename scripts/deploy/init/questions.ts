@@ -1,4 +1,4 @@
-/** Everything that `gvfx init` may ask. Each question has a flag, so the command also runs without a terminal. */
+/** The questions that `gvfx init` may ask. Each has a flag, so the command also runs without a terminal. */
 import { quoted } from "../../../contracts/shell";
 import { UserError } from "../../command/errors";
 
@@ -26,7 +26,7 @@ export class Interview {
   /** Answers that were typed, not given by flags. */
   private readonly typed: Answers = {};
 
-  /** @param prompt undefined without a terminal */
+  /** @param prompt reads an answer from the terminal; undefined if there is no terminal */
   constructor(
     readonly flags: Answers,
     private readonly prompt: Prompt | undefined,
@@ -36,13 +36,16 @@ export class Interview {
     return this.prompt !== undefined;
   }
 
-  /** @throws UserError that lists all of these questions that nobody can answer */
+  /** @throws UserError if there is no terminal and any of these questions has no flag; it lists all of them */
   requireAnswerable(questions: readonly TextQuestion[]): void {
     const open = questions.filter((question) => !this.flags[question]?.trim());
     if (!this.prompt && open.length > 0) throw unanswered(open);
   }
 
-  /** @throws UserError when there is no answer */
+  /**
+   * Returns the flag's value, or else prompts for the answer.
+   * @throws UserError if there is no answer
+   */
   async ask(question: TextQuestion): Promise<string> {
     const answer = await this.askOptional(question);
     if (answer === undefined) throw unanswered([question]);
@@ -58,14 +61,17 @@ export class Interview {
     return answer;
   }
 
-  /** Only "y" or "yes" confirms. @param answer what a confirmation amounts to, as flags */
+  /**
+   * Asks a yes/no question. Only "y" or "yes" confirms.
+   * @param answer the flags that are equivalent to confirming, recorded for `typedFlags`
+   */
   async confirm(text: string, answer: Answers): Promise<boolean> {
     const confirmed = /^y(es)?$/i.test((await this.prompt?.(`${text} [y/N] `))?.trim() ?? "");
     if (confirmed) Object.assign(this.typed, answer);
     return confirmed;
   }
 
-  /** The typed answers as flags, so that a failed run need not ask again. */
+  /** Returns the typed answers as command-line flags, so that a failed run can be repeated without prompts. */
   typedFlags(): string {
     return Object.entries(this.typed)
       .flatMap(([question, value]) => {

@@ -1,13 +1,13 @@
-/** Checksums of Nomad's and Consul's archives, from their publisher or a mirror. */
+/** Fetches the checksums of Nomad's and Consul's release archives from HashiCorp or a mirror. */
 import { UserError } from "../../command/errors";
 import { request, requireOk } from "../../systems/http";
 
 const MAX_REDIRECTS = 5;
 
-/** The text at a URL. */
+/** Fetches a URL and returns the response body as text. */
 export type Download = (url: string) => Promise<string>;
 
-/** Follows redirects, since the request carries no credentials; never from https to http. */
+/** Fetches a URL as text. Follows redirects, since the request carries no credentials, but never from https to http. */
 export const download: Download = async (first) => {
   let url = first;
   for (let redirects = 0; ; redirects++) {
@@ -21,8 +21,8 @@ export const download: Download = async (first) => {
 };
 
 /**
- * Reads the SHA256SUMS beside an archive.
- * @throws UserError when it does not list the archive
+ * Returns an archive's checksum from the SHA256SUMS file next to it.
+ * @throws UserError if that file cannot be read or does not list the archive
  */
 export async function readChecksum(get: Download, program: string, version: string, archive: string): Promise<string> {
   const url = new URL(`${program}_${version}_SHA256SUMS`, archive).href;
@@ -38,7 +38,7 @@ export async function readChecksum(get: Download, program: string, version: stri
   return entries.find((entry) => entry?.[2] === file)?.[1].toLowerCase() ?? refuse(`${url} does not list it`);
 }
 
-/** Oldest first, without suffixes such as "-dev" or "+ent". */
+/** Sorts versions oldest first, and strips suffixes such as "-dev" or "+ent". */
 export function sortVersions(versions: readonly string[]): string[] {
   return versions
     .map((version) => version.replace(/^v|[-+].*$/g, ""))

@@ -1,9 +1,11 @@
-/** An environment as TypeScript, in the layout that Prettier gives it. Prettier itself is not installed with the package. */
+/**
+ * Renders an environment file as TypeScript in Prettier's layout. Prettier itself is not installed with the package.
+ */
 import type { EnvironmentFile } from "../../../environments/schema";
 
 const WIDTH = 120;
 
-/** @param schemaModule where the file imports its type from */
+/** @param schemaModule the module from which the generated file imports its `EnvironmentFile` type */
 export function renderSource(file: EnvironmentFile, schemaModule: string): string {
   return [
     "/**",
@@ -17,7 +19,7 @@ export function renderSource(file: EnvironmentFile, schemaModule: string): strin
   ].join("\n");
 }
 
-/** Each member with the text that precedes its value. */
+/** Lists the members of an object or array, each with its `key: ` prefix (empty for array items). */
 function membersOf(value: object): (readonly [label: string, value: unknown])[] {
   if (Array.isArray(value)) return value.map((item) => ["", item]);
   return Object.entries(value)
@@ -40,14 +42,14 @@ function expanded(value: object, indent: string): string {
     const line = `${inner}${label}${inline(member)},`;
     if (line.length <= WIDTH) return line;
     if (isObject(member)) return `${inner}${label}${expanded(member, inner)},`;
-    // Prettier moves a long text to its own line, except after a short key.
+    // Prettier moves a long string to its own line, except after a short key.
     return label.length > "name: ".length ? `${inner}${label.trimEnd()}\n${inner}  ${inline(member)},` : line;
   });
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   return [open, ...lines, indent + close].join("\n");
 }
 
-/** In the quotes that need fewer escapes. */
+/** Formats a string literal with whichever quote character needs fewer escapes. */
 function stringLiteral(text: string): string {
   const json = JSON.stringify(text);
   if (text.split('"').length <= text.split("'").length) return json;

@@ -1,4 +1,4 @@
-/** What `gvfx init` ends with: the file, what is left to do, and the next command. */
+/** Formats the final output of `gvfx init`: the written file, the remaining tasks, and the next command. */
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { GVFX } from "../../command/invocation";

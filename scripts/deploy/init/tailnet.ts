@@ -1,4 +1,4 @@
-/** The tailnet as this machine's Tailscale client sees it. Needs no API credentials. */
+/** Reads the tailnet's devices from the local Tailscale client. Needs no API credentials. */
 import { execFile } from "node:child_process";
 import { z } from "zod";
 import { inTailnet } from "../../../environments/schema/fields";
@@ -6,14 +6,14 @@ import { UserError } from "../../command/errors";
 import type { Variables } from "../../command/io";
 import { parseJson } from "../../command/json";
 
-/** The macOS app does not put its CLI on the PATH. */
+/** Candidate paths of the Tailscale CLI. The macOS app does not put it on PATH. */
 const PROGRAMS = ["tailscale", "/Applications/Tailscale.app/Contents/MacOS/Tailscale"];
 const TIMEOUT_MS = 15_000;
 
 export interface Device {
-  /** Full name, without the final dot. */
+  /** The device's fully qualified MagicDNS name, without the trailing dot. */
   readonly tailnetName: string;
-  /** First label of that name. */
+  /** The first DNS label of `tailnetName`. */
   readonly name: string;
   readonly hostName: string;
   readonly address: string;
@@ -21,21 +21,21 @@ export interface Device {
   readonly online: boolean;
   readonly tagged: boolean;
   readonly self: boolean;
-  /** Its node key has expired. */
+  /** True if the device's node key has expired. */
   readonly expired: boolean;
-  /** It belongs to another tailnet. */
+  /** True if the device is shared from another tailnet. */
   readonly shared: boolean;
 }
 
 export interface Tailnet {
   readonly devices: readonly Device[];
-  /** The owner of this machine, unless it is tagged. */
+  /** Login name of the local machine's owner. Undefined if the machine is tagged. */
   readonly login: string | undefined;
-  /** Undefined for Tailscale's own service. */
+  /** URL of a self-hosted control server. Undefined for Tailscale's own service. */
   readonly controlServer: string | undefined;
 }
 
-/** The standard output of the Tailscale CLI. */
+/** Runs the Tailscale CLI and returns its standard output. */
 export type TailscaleCli = (args: readonly string[]) => Promise<string>;
 
 const peerSchema = z.object({
@@ -116,7 +116,10 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
   return { devices, controlServer, login: self.Tags?.length ? undefined : login };
 }
 
-/** `debug prefs` is no stable interface: where it fails, `--set tailnet.controlServer` remains. */
+/**
+ * Returns the URL of a self-hosted control server, if any. `tailscale debug prefs` is not a stable interface, so
+ * failures are ignored: the operator can use `--set tailnet.controlServer`.
+ */
 async function readControlServer(cli: TailscaleCli): Promise<string | undefined> {
   const prefs = parseJson(await cli(["debug", "prefs"]).catch(() => ""));
   const url = z.object({ ControlURL: z.url() }).safeParse(prefs).data?.ControlURL;

@@ -1,4 +1,6 @@
-/** `gvfx preview`, which `npm start` runs: synthesize, check, print a summary, and write the page. */
+/**
+ * `gvfx preview`, which `npm start` runs: synthesizes and checks the stacks, prints a summary, and writes an HTML page.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
@@ -15,11 +17,11 @@ import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const PAGE = join("dist", "preview", "index.html");
 
-/** Narrower, the tables do not fit however they wrap; wider, the eye loses the line. */
+/** Output width in columns. The tables do not fit below the minimum, and lines are hard to follow above the maximum. */
 const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
 export interface PreviewDependencies extends CommandIo {
-  /** @default the terminal's */
+  /** Width and color of the output. @default detected from the terminal */
   readonly look?: TextOptions;
 }
 
@@ -36,11 +38,11 @@ export function previewCommand(environment: () => Environment, io: PreviewDepend
 }
 
 async function preview(task: CommandContext, look: TextOptions, all: boolean): Promise<void> {
-  // Wrong environments throw here, before anything is written.
+  // An invalid environment throws here, before anything is written.
   const environment = task.env;
-  // Programs are asked while the stacks are synthesized.
+  // Check the installed programs concurrently with synthesis.
   const asked = machineReport(environment, task.variables);
-  // cdktf takes longer to load than every other command takes.
+  // Imported lazily: loading cdktf takes longer than any other command takes to run.
   const [{ synthesizeInPlace }, { platformModel }] = await Promise.all([import("../../../synth"), import("./model")]);
   const model = platformModel(environment, imageLock(environment), readSynthesized(synthesizeInPlace(environment)));
   mkdirSync(dirname(PAGE), { recursive: true });

@@ -1,4 +1,7 @@
-/** What this machine has and lacks for a diff or a deploy. Of credentials, only their presence is checked. */
+/**
+ * Checks the local machine for the programs and credentials that a diff or a deploy needs. Credentials are checked only
+ * for presence.
+ */
 import { execFile } from "node:child_process";
 import { documentationValues, leadsNowhere, type DocumentationValue } from "../../../environments/documentation";
 import type { Environment } from "../../../environments/schema";
@@ -11,37 +14,41 @@ import { pluralize } from "../../command/format";
 export interface MachineCheck {
   readonly name: string;
   readonly present: boolean;
-  /** A deploy may work without it. @default false */
+  /** True if a deploy may work without this prerequisite. @default false */
   readonly optional?: boolean;
-  /** What was found, or what it is needed for and how to get it. */
+  /** What was found, such as a version. For a missing prerequisite, its purpose and how to get it. */
   readonly detail: string;
 }
 
 export interface MachineReport {
-  /** What is still the worked example's. */
+  /** Fields of the environment that still have the shipped example's placeholder values. */
   readonly toFillIn: readonly DocumentationValue[];
   readonly checks: readonly MachineCheck[];
   readonly next: { readonly command: string; readonly why: string };
 }
 
-/** Write-only arguments, by which secrets stay out of the state, came with 1.11. */
+/** Minimum Terraform version: 1.11 introduced write-only arguments, which keep secrets out of the state. */
 export const LEAST_TERRAFORM = [1, 11] as const;
 
-/** A program that does not answer by then is reported as missing, because the operator waits for the preview. */
+/**
+ * A program that does not respond within this time is reported as missing, because the operator is waiting for the
+ * preview.
+ */
 const ANSWER_WITHIN_MS = 1_500;
 
 export interface ProgramAnswer {
   readonly stdout: string;
-  /** Why there is none: not installed, no answer in time, or what it said. */
+  /** Why the program failed: it is not installed, timed out, or exited with an error. Undefined on success. */
   readonly failure: string | undefined;
 }
 
-/** Runs a program; a double in tests. */
+/** Runs a program and returns its output. Tests replace it. */
 export type RunProgram = (program: string, args: readonly string[]) => Promise<ProgramAnswer>;
 
 /**
- * @param variables environment variables; only whether one is set is looked at
- * @param run how programs are asked. @default starts them
+ * Checks the local prerequisites, and chooses the next command to suggest.
+ * @param variables environment variables; credentials are checked only for presence
+ * @param run runs a program. @default starts a real process
  */
 export async function machineReport(
   env: Environment,
@@ -98,13 +105,13 @@ async function sshCheck(
 }
 
 interface Credential {
-  /** Any one of these sets of variables. */
+  /** Alternative sets of environment variables. One complete set is enough. */
   readonly anyOf: readonly (readonly string[])[];
   readonly purpose: string;
   readonly optional?: boolean;
 }
 
-/** Credentials that a deploy of this environment reads, in the order of the stacks. */
+/** Lists the credentials that a deploy of this environment needs, in stack order. */
 function credentialsOf(env: Environment, variables: Readonly<Record<string, string | undefined>>): Credential[] {
   return [
     ...(env.vultr.enabled
@@ -171,7 +178,10 @@ function nextStep(
   return { command: `${gvfx} deploy`, why: "deploys the whole platform, and asks before each stack is applied" };
 }
 
-/** A preview uses no network, so Terraform must not look for a newer version. SIGKILL, because on SIGTERM Terraform ends as if it had answered. */
+/**
+ * Returns a program runner with a timeout. Disables Terraform's update check, because a preview uses no network. Kills
+ * with SIGKILL, because after SIGTERM Terraform exits as if it had succeeded.
+ */
 function programsWith(variables: Readonly<Record<string, string | undefined>>): RunProgram {
   return (program, args) =>
     new Promise((resolve) => {

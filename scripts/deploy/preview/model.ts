@@ -1,4 +1,4 @@
-/** What would be deployed, as one typed value: what the terminal and the page both show. */
+/** Builds the model of what would be deployed, from which both the terminal preview and the HTML page are rendered. */
 import type { ImageLock } from "../../../contracts/images";
 import { JOB_KEYS } from "../../../contracts/services";
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
@@ -20,21 +20,21 @@ export interface PlatformModel {
   readonly stacks: readonly StackModel[];
   readonly nodes: readonly NodeModel[];
   readonly jobs: readonly JobModel[];
-  /** Jobs and everybody else that calls or is called. */
+  /** Every caller and callee in the topology: jobs, people and external systems. */
   readonly parties: readonly Party[];
   readonly flows: readonly Flow[];
   readonly access: AccessModel;
-  /** "Vault" or "Nomad Variables". */
+  /** Display name of the secret store: "Vault" or "Nomad Variables". */
   readonly secretStore: string;
   readonly secrets: readonly SecretPathModel[];
   readonly images: readonly ImageModel[];
-  /** A deploy of an image without a digest is refused. */
+  /** True if the environment refuses to deploy an image without a digest. */
   readonly requireImageDigests: boolean;
-  /** Rules that held: a breach of one fails synth, so there would be nothing to show. */
+  /** The guardrails, all of which passed: a violation fails synthesis before a preview is built. */
   readonly rules: readonly { readonly id: string; readonly rule: string }[];
 }
 
-/** @param stacks what synth wrote, by stack id */
+/** @param stacks the synthesized stacks, by stack id */
 export function platformModel(
   environment: Environment,
   lock: ImageLock,
@@ -69,7 +69,10 @@ export function platformModel(
   };
 }
 
-/** From the users' side to the data: callers above the called. A job that the list does not know comes last. */
+/**
+ * Display order of the jobs, from user-facing to storage, so that callers appear above callees. Unlisted jobs come
+ * last.
+ */
 const FROM_USERS_TO_DATA = [
   "gateway",
   "frontend",

@@ -1,4 +1,4 @@
-/** The preview as one page that needs nothing but itself. */
+/** Renders the preview as a self-contained HTML page. */
 import type { PlatformModel } from "./model";
 import { documentPage } from "./page/document";
 import { html } from "./page/html";

@@ -1,4 +1,4 @@
-/** The preview as plain text for a terminal. */
+/** Renders the preview as plain text for a terminal. */
 import { byPart } from "../../../environments/documentation";
 import type { MachineReport } from "./machine";
 import type { PlatformModel } from "./model";
@@ -7,9 +7,9 @@ import { stackFacts, crossingLines, digest, listed, sharedByJobs, typesText } fr
 import { pluralize } from "../../command/format";
 
 export interface TextOptions {
-  /** Columns of the terminal. @default 100 */
+  /** Terminal width in columns. @default 100 */
   readonly width?: number;
-  /** Emphasis by ANSI sequences. @default false */
+  /** Whether to emphasize text with ANSI escape sequences. @default false */
   readonly colour?: boolean;
 }
 
@@ -23,7 +23,10 @@ function painter(colour: boolean): Paint {
 
 const SUMMARY_WIDTH = 100;
 
-/** One screen: the digest, what is missing, and the next command. @param details where to find the rest */
+/**
+ * Renders the one-screen preview: the overview, missing prerequisites, and the next command.
+ * @param details tells the operator where to find the full preview
+ */
 export function summaryText(
   model: PlatformModel,
   report: MachineReport,
@@ -55,7 +58,7 @@ function nextLines({ next }: MachineReport, width: number, paint: Paint): string
   return [`${paint("heading", "Next:")} ${next.command}`, ...sentence(next.why, { width, indent: 6 })];
 }
 
-/** What would be deployed, in full. */
+/** Renders the full preview of what would be deployed. */
 export function previewText(model: PlatformModel, { width = 100, colour = false }: TextOptions = {}): string {
   const paint = painter(colour);
   const sections: readonly (readonly [string, readonly string[]])[] = [
@@ -81,7 +84,7 @@ export function previewText(model: PlatformModel, { width = 100, colour = false 
   );
 }
 
-/** What this machine has and lacks for a diff or a deploy, and what to do next. */
+/** Renders the local prerequisites for a diff or a deploy, found and missing, and the next command. */
 export function machineText(report: MachineReport, { width = 100, colour = false }: TextOptions = {}): string {
   const paint = painter(colour);
   const lines = table(

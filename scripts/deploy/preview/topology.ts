@@ -1,4 +1,4 @@
-/** The drawing of the platform as inline SVG. */
+/** Renders the platform's topology diagram as inline SVG. */
 import { html, raw, type Html } from "./page/html";
 import { HUES } from "./page/style";
 import type { PlatformModel } from "./model";
@@ -7,7 +7,7 @@ import { layout, NARROW, WIDE } from "./topology/layout";
 
 export type TopologyFormat = "wide" | "narrow";
 
-/** How round the corners of wires are, in pixels. */
+/** Corner radius of the flow lines, in pixels. */
 const CORNER = 5;
 
 export function topologySvg(model: PlatformModel, format: TopologyFormat): Html {
@@ -31,7 +31,10 @@ function labelSvg({ in: box, x, y, text, whole, style, anchor }: Label): Html {
   return html`<text data-in="${box}" class="${style}" x="${round(x)}" y="${round(y)}" font-size="${TEXT[style].size}"${anchor && anchor !== "start" ? html` text-anchor="${anchor}"` : raw("")}>${text}${whole ? html`<title>${whole}</title>` : raw("")}</text>`;
 }
 
-/** Vertical lines first: what runs to a row passes over those of other lanes. */
+/**
+ * Renders the flow lines. Vertical segments are drawn first, so that horizontal branches pass over those of other
+ * lanes.
+ */
 function wiresSvg({ wires }: Drawing): Html {
   return html`<g class="wires">${wires.map((wire) => html`<path class="hue${wire.hue % HUES}" d="${trunk(wire)}"/>`)}
 ${wires.flatMap((wire) => wire.ends.map((_end, index) => html`<path class="halo" d="${branch(wire, index)}"/>`))}
@@ -56,7 +59,7 @@ function branch(wire: Wires, index: number): string {
   return `M${round(wire.x)} ${round(y)}H${round(x)}`;
 }
 
-/** An arrow for who is called, a dot for who calls. */
+/** Renders the end of a flow line: an arrow at a callee, a dot at a caller. */
 function endMark({ x, y, called }: Wires["ends"][number]): Html {
   if (called)
     return html`<path class="arrow" d="M${round(x - 3)} ${round(y - 3.5)}L${round(x + 4)} ${round(y)}L${round(x - 3)} ${round(y + 3.5)}Z"/>`;

@@ -1,10 +1,10 @@
-/** Sentences that the terminal and the page share. */
+/** Text shared by the terminal preview and the HTML page. */
 import type { PlatformModel } from "./model";
 import { type StackModel, type Crossing } from "./model/stacks";
 import { KEPT_TOGETHER } from "./text/table";
 import { pluralize } from "../../command/format";
 
-/** "a", "a and b", "a, b and c". */
+/** Joins items as an English list: "a", "a and b", "a, b and c". */
 export function listed(items: readonly string[]): string {
   return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
 }
@@ -12,11 +12,11 @@ export function listed(items: readonly string[]): string {
 export interface DigestLine {
   readonly about: string;
   readonly text: string;
-  /** Something that an operator has to do before a deploy. */
+  /** True if the line is highlighted, because it needs action before a deploy. */
   readonly attention: boolean;
 }
 
-/** The whole in five lines. */
+/** Returns the five-line overview: stacks, jobs, guardrails, secrets and images. */
 export function digest(model: PlatformModel): DigestLine[] {
   const resources = model.stacks.reduce((sum, stack) => sum + stack.resources, 0);
   const apps = model.nodes.filter((node) => node.role === "app").map((node) => node.name);
@@ -63,11 +63,11 @@ function imagesText(unpinned: number, all: number, required: boolean): string {
 }
 
 export interface CrossingLine extends Crossing {
-  /** Stacks that use the value alike. */
+  /** The stacks that use the value in the same way. */
   readonly to: readonly string[];
 }
 
-/** What crosses between stacks, each value once. */
+/** Lists the cross-stack references, merging identical ones from different stacks. */
 export function crossingLines(model: PlatformModel): CrossingLine[] {
   const lines = new Map<string, CrossingLine>();
   for (const stack of model.stacks) {
@@ -79,16 +79,16 @@ export function crossingLines(model: PlatformModel): CrossingLine[] {
   return [...lines.values()];
 }
 
-/** What a construct creates: "nomad_acl_policy, 3 vault_policy". */
+/** Formats a construct's resource types with their counts, such as "nomad_acl_policy, 3 vault_policy". */
 export function typesText(types: readonly { readonly type: string; readonly count: number }[]): string {
   return types.map(({ type, count }) => (count === 1 ? type : `${count}${KEPT_TOGETHER}${type}`)).join(", ");
 }
 
-/** What is true of every job that serves, to be said once; empty where they differ. */
+/** Settings that all service jobs share, so that the preview states them once. A field is empty if the jobs differ. */
 export interface SharedByJobs {
   readonly checkedEvery: string;
   readonly updateLimit: string;
-  /** A sentence of both; empty when there is nothing shared. */
+  /** A sentence that states the shared settings. Empty if there are none. */
   readonly sentence: string;
 }
 

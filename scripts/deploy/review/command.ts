@@ -1,4 +1,7 @@
-/** `gvfx review`: what a pipeline needs besides the plans, which stacks are touched and the one comment. */
+/**
+ * `gvfx review`: CI commands that list the stacks that a change affects, and write the plan comment on its pull
+ * request.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../../contracts/stacks";
@@ -79,7 +82,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
         ];
         if (!token || !repository || missing.length > 0)
           throw new Error(`nothing was written; needed: ${missing.join("; ")}`);
-        // A diff that was ended from outside has printed nothing.
+        // Skip missing and empty files: a `gvfx diff` that was killed prints nothing.
         const printed = files
           .filter((file) => existsSync(file))
           .map((file) => ({ file, text: decoded(readFileSync(file)) }))
@@ -104,7 +107,9 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
   return command;
 }
 
-/** As a JSON list, or with commas between; none is none. */
+/**
+ * Parses and validates stack names, given as a JSON list or comma-separated. An empty list means no stacks, not all.
+ */
 function listOf(text: string): string[] {
   const names = text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : parseList(text);
   stacksNamed(names);

@@ -1,10 +1,16 @@
-/** Diffs of several jobs as one: each planned the stacks that its credentials suffice for. Pure. */
+/**
+ * Merges the diffs of several CI jobs, each of which planned the stacks that its credentials allow. Has no side
+ * effects.
+ */
 import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { diffSchema, type Diff, type StackOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
 
-/** @throws Error when it is not what `gvfx diff --json` prints */
+/**
+ * Parses the output of `gvfx diff --json`.
+ * @throws Error if the text has another format
+ */
 export function readDiff(text: string, from: string): Diff {
   const parsed = diffSchema.safeParse(parseJson(text));
   if (!parsed.success) throw new Error(`${from} is not what gvfx diff --json prints: ${z.prettifyError(parsed.error)}`);
@@ -13,13 +19,13 @@ export function readDiff(text: string, from: string): Diff {
 
 export interface MergeOptions {
   readonly environment: string;
-  /** Stacks that the change touches: of one that no diff tells, it is said that it has no plan. */
+  /** The stacks that the change affects. Any that no diff covers is reported as having no plan. */
   readonly expected: readonly string[];
-  /** Why one may have none, and how it gets one. */
+  /** The message for a stack without a plan: why it may have none, and how to get one. */
   readonly absent: string;
 }
 
-/** @throws Error when a diff is of another environment */
+/** @throws Error if a diff belongs to another environment */
 export function mergeDiffs(diffs: readonly Diff[], { environment, expected, absent }: MergeOptions): Diff {
   const other = diffs.find((diff) => diff.environment !== environment);
   if (other)

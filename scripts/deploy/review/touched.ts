@@ -1,4 +1,7 @@
-/** Which stacks a change touches: those whose synthesized text differs, regardless of the file that changed. */
+/**
+ * Finds the stacks that a change affects by comparing their synthesized output, regardless of which source files
+ * changed.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
@@ -10,11 +13,11 @@ import { listed } from "../preview/words";
 const manifestSchema = z.object({ stacks: z.record(z.string(), z.object({ synthesizedStackPath: z.string() })) });
 
 /**
- * @param before folder that `cdktf synth` wrote before the change
- * @param after and after it
- * @param others where other environments keep their states. @default none is known
- * @returns ids in the order of their dependencies
- * @throws Error when a folder does not hold all the stacks of a synth, or another environment's
+ * Returns the ids of the stacks whose synthesized output differs, in dependency order.
+ * @param before the output folder of `cdktf synth` before the change
+ * @param after the output folder after the change
+ * @param others the state backends of other environments. @default none
+ * @throws Error if a folder lacks a stack, or contains another environment's stacks
  */
 export function touchedStacks(before: string, after: string, others: readonly Backend[] = []): string[] {
   const [was, is] = [before, after].map((folder) => textsIn(folder, others));
@@ -45,7 +48,10 @@ function textsIn(folder: string, others: readonly Backend[]): Map<string, string
   );
 }
 
-/** Files that the synth's manifest lists, which may lie outside the folder; without a manifest, each stack in its own folder. */
+/**
+ * Lists the stack files that the synth manifest names, which may be outside the folder. Without a manifest, assumes
+ * stacks/<stack>/cdk.tf.json.
+ */
 function filesIn(folder: string): { readonly stack: string; readonly file: string }[] {
   const manifest = join(folder, "manifest.json");
   const { stacks } = existsSync(manifest)
@@ -61,7 +67,10 @@ function filesIn(folder: string): { readonly stack: string; readonly file: strin
   }));
 }
 
-/** Leaves out cdktf's notes on itself and on where constructs are declared: they change nothing that is deployed. */
+/**
+ * JSON replacer that drops cdktf's "//" metadata (its version and construct paths), which does not affect what is
+ * deployed.
+ */
 function withoutNotes(key: string, value: unknown): unknown {
   return key === "//" ? undefined : value;
 }

@@ -1,4 +1,4 @@
-/** `gvfx why`: what a failed deploy of a job died of, in one screen. */
+/** `gvfx why`: summarizes why a job's deployment failed, in one screen. */
 import { Command } from "commander";
 import { jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";

@@ -1,4 +1,4 @@
-/** Who may reach what on the tailnet, in the words of its policy. */
+/** The preview's model of the tailnet policy: who may reach which devices and ports. */
 import { hasTailnet, tailnetPolicy } from "../../../../constructs/tailnet/policy";
 import type { Environment } from "../../../../environments/schema";
 
@@ -7,7 +7,7 @@ export type AccessModel =
       readonly enabled: true;
       readonly tailnet: string;
       readonly grants: readonly GrantModel[];
-      /** Assertions that the tailnet evaluates each time its policy changes. */
+      /** Number of tests in the policy, which the tailnet evaluates on every policy change. */
       readonly tests: number;
       readonly devices: readonly { readonly name: string; readonly tags: readonly string[] }[];
       readonly groups: readonly { readonly name: string; readonly members: readonly string[] }[];
@@ -41,7 +41,7 @@ export function accessModel(env: Environment): AccessModel {
   };
 }
 
-/** "tcp 3000 8787 53, udp 53" from ["tcp:3000", "tcp:8787", "tcp:53", "udp:53"]. */
+/** Groups ports by protocol: ["tcp:3000", "tcp:8787", "tcp:53", "udp:53"] becomes "tcp 3000 8787 53, udp 53". */
 function portsText(ip: readonly string[]): string {
   const byProtocol = new Map<string, string[]>();
   for (const entry of ip) {

@@ -1,4 +1,4 @@
-/** Who calls whom, read from the jobs themselves, so the drawing cannot differ from them. */
+/** Derives the network flows from the job specifications, so that the topology diagram always matches them. */
 import { secretPathsFor, SECRETS } from "../../../../contracts/secrets";
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
@@ -10,7 +10,7 @@ import { groupBy } from "../../../command/collections";
 
 export type PartyKind = "people" | "job" | "cluster" | "outside";
 
-/** A caller, or what is called: people, a job, the cluster, or a system outside it. */
+/** A caller or callee in the topology: a group of people, a job, the Nomad cluster, or an external system. */
 export interface Party {
   readonly id: string;
   readonly kind: PartyKind;
@@ -21,13 +21,13 @@ export interface Party {
 export interface Flow {
   readonly from: string;
   readonly to: string;
-  /** Ports or ranges that are called; empty: chosen by Nomad. */
+  /** Destination ports or port ranges. Empty if Nomad assigns the port. */
   readonly ports: readonly string[];
-  /** What for. */
+  /** Description of the flow, such as "with its exchange keys". */
   readonly what: string;
 }
 
-/** Parties other than jobs. */
+/** Ids of the topology's callers and callees that are not jobs. */
 export const PARTIES = {
   users: "users",
   operators: "operators",
@@ -38,10 +38,10 @@ export const PARTIES = {
   legacy: "legacy",
 } as const;
 
-/** Parties besides the jobs, in the order in which they are drawn. */
+/** Returns the callers and callees that are not jobs, in drawing order. */
 export function otherParties(env: Environment): Party[] {
   const { tailnet, legacy } = env;
-  // Each app node and the witness.
+  // The Nomad voters are the app nodes and the witness.
   const voters = env.nodes.length + 1;
   const consulOnNodes = env.consul.servers.every((server) =>
     [...env.nodes, env.witness].some(({ tailnetAddress }) => tailnetAddress === server),
@@ -90,7 +90,7 @@ export function otherParties(env: Environment): Party[] {
   ];
 }
 
-/** Every flow, each pair of parties once. */
+/** Returns all network flows, merged into one per caller and callee. */
 export function flows(env: Environment, specs: readonly JobSpec[]): Flow[] {
   const all = [...peopleFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))];
   return [...groupBy(all, ({ from, to }) => `${from} ${to}`).values()].map((pair) => pair.reduce(mergeFlows));
@@ -104,7 +104,10 @@ function mergeFlows(known: Flow, flow: Flow): Flow {
   };
 }
 
-/** Calls by name (host:port, or host and port= as libpq has them), by address and through the platform's identities. */
+/**
+ * Finds a job's outgoing flows from the Consul service names (`host:port`, or libpq's `host port=`) and the legacy
+ * address in its configuration, and from its secrets and workload identities.
+ */
 function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): Flow[] {
   const text = spec.group.tasks
     .flatMap((task) => [...Object.values(task.env ?? {}), ...(task.templates ?? []).map((template) => template.data)])
@@ -127,7 +130,7 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): F
   return [...found, ...secretFlows(env, from, specs), ...clusterFlows(env, spec)];
 }
 
-/** The secrets that a job may read show whom it calls. */
+/** Infers a job's flows to Postgres and the exchanges from the secrets that it may read. */
 function secretFlows(env: Environment, from: JobName, specs: readonly JobSpec[]): Flow[] {
   const reads = (field: string): boolean =>
     SECRETS.some((secret) => secret.field === field && secret.readers.includes(from));
@@ -162,7 +165,10 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow
   ];
 }
 
-/** What the tailnet grants to people, by the party that listens on the granted port. */
+/**
+ * Returns the flows that the tailnet policy grants to users and operators, by matching each granted port to its
+ * listener.
+ */
 function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
   if (!hasTailnet(env)) return [];
   const { tailnet, legacy } = env;

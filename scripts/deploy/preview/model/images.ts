@@ -1,4 +1,4 @@
-/** Which images are pinned, and which jobs run them. */
+/** The preview's model of the images: whether each is pinned, and which jobs run it. */
 import { imageRolesOf, pinnedRepository, type ImageLock, type ImageRole } from "../../../../contracts/images";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
@@ -7,11 +7,11 @@ import { tagToPin } from "../../first/pin-images";
 export interface ImageModel {
   readonly role: ImageRole;
   readonly repository: string;
-  /** Null: not pinned, so its deploy is refused where the environment requires digests. */
+  /** The pinned digest, or null. An environment that requires digests refuses to deploy an unpinned image. */
   readonly digest: string | null;
-  /** What the digest was, or is to be, resolved from. */
+  /** The tag or origin from which the digest was, or will be, resolved. */
   readonly source: string | null;
-  /** What the first deploy pins, if there is no digest. */
+  /** The tag that the first deploy resolves if there is no digest. */
   readonly tag: string;
   readonly jobs: readonly string[];
 }

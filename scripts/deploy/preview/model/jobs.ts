@@ -1,4 +1,4 @@
-/** Each job as an operator asks about it: how many, where, how it is checked, how it is replaced. */
+/** The preview's model of each job: count, placement, health checks and update strategy. */
 import type { ImageLock } from "../../../../contracts/images";
 import { JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
 import { JOB_BUILDERS, PROTECTED_JOBS } from "../../../../constructs/jobs/catalog";
@@ -7,28 +7,28 @@ import type { Environment } from "../../../../environments/schema";
 
 export interface JobModel {
   readonly id: JobName;
-  /** Stack that deploys it. */
+  /** Id of the stack that deploys the job. */
   readonly stack: string;
   readonly kind: GroupSpec["kind"];
-  /** Copies that run at once. */
+  /** Number of allocations that run concurrently. */
   readonly count: number;
-  /** Nodes on which it may run. */
+  /** Names of the nodes that meet the job's constraints. */
   readonly nodes: readonly string[];
   readonly copies: string;
   readonly placement: string;
-  /** Its health checks, each once. */
+  /** Descriptions of the job's health checks, without duplicates. */
   readonly health: readonly string[];
-  /** How often they are made; empty: differently, or there are none. */
+  /** The health check interval. Empty if the checks have different intervals, or there are none. */
   readonly checkedEvery: string;
   readonly update: string;
-  /** When a new version counts as good, and what happens otherwise; empty: it is the next run. */
+  /** Describes when a new version counts as healthy, and whether it is reverted otherwise. Empty for scheduled jobs. */
   readonly updateLimit: string;
   readonly failure: string;
   readonly ports: readonly PortModel[];
-  /** Host volume with its data, on its only node. */
+  /** Name of the host volume that stores the job's data, on the one node where it runs. */
   readonly volume: string | undefined;
   readonly resources: string;
-  /** Terraform refuses to destroy it. */
+  /** True if Terraform refuses to destroy the job (prevent_destroy). */
   readonly kept: boolean;
   readonly why: string;
 }
@@ -37,11 +37,11 @@ export interface PortModel {
   readonly label: string;
   /** Port inside the container. */
   readonly to: number;
-  /** Port on the node; undefined: Nomad chooses one. */
+  /** Static port on the node. Undefined if Nomad assigns a dynamic port. */
   readonly node: number | undefined;
 }
 
-/** The job specifications of an environment. */
+/** Builds the specification of every job in an environment. */
 export function jobSpecs(env: Environment, lock: ImageLock): Record<JobKey, JobSpec> {
   return Object.fromEntries(JOB_KEYS.map((key) => [key, JOB_BUILDERS[key](env, lock)])) as Record<JobKey, JobSpec>;
 }
@@ -156,7 +156,7 @@ function resourcesText({ tasks }: GroupSpec): string {
   return `${resources.cpuMhz} MHz, ${resources.memory}${resources.memoryMax ? ` (at most ${resources.memoryMax})` : ""}`;
 }
 
-/** The one value of a list; empty when there are several. */
+/** Returns the value that all items share, or "" if they differ or the list is empty. */
 function only(values: readonly string[]): string {
   const [first, ...others] = new Set(values);
   return others.length ? "" : (first ?? "");

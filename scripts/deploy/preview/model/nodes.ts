@@ -1,14 +1,14 @@
-/** The machines. */
+/** The preview's model of the app nodes and the witness. */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 
 export interface NodeModel {
   readonly name: string;
-  /** Tailnet address; undefined: read back when the machine exists. */
+  /** Tailnet address. Undefined if it is known only after the machine is created. */
   readonly address: string | undefined;
   readonly role: "app" | "witness";
-  /** Holds the volumes. */
+  /** True for the data node, which stores the volumes. */
   readonly data: boolean;
-  /** What runs on it besides jobs. */
+  /** The agents and daemons that run on the node, apart from jobs. */
   readonly runs: string;
   readonly machine: string;
 }

@@ -1,4 +1,4 @@
-/** Which secrets must exist, where, and who provides them. */
+/** The preview's model of the secrets: which are required, their paths, and who provides them. */
 import { pathsThatMustExist, SECRETS, secretVariable, type Secret } from "../../../../contracts/secrets";
 import { jobsOf } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
@@ -6,11 +6,11 @@ import { groupBy } from "../../../command/collections";
 import { needsOf, stateOf } from "../../../keys/secrets/state";
 
 export interface SecretPathModel {
-  /** As `vault kv get` or `nomad var get` takes it. */
+  /** The secret's path, in the form that `vault kv get` or `nomad var get` accepts. */
   readonly path: string;
-  /** A job waits until the path exists, even if it is empty. */
+  /** True if a job waits for this path to exist, even if it has no fields. */
   readonly mustExist: boolean;
-  /** Jobs that may read it; empty: operators only. */
+  /** Jobs that may read this path. Empty if only operators may. */
   readonly readers: readonly string[];
   readonly fields: readonly Pick<Secret, "field" | "origin" | "required" | "purpose">[];
 }

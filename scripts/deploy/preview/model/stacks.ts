@@ -1,38 +1,40 @@
-/** What each stack creates, and what it takes from the stacks before it. */
+/**
+ * The preview's model of each stack: the resources that it creates, and the values that it reads from earlier stacks.
+ */
 import type { SynthesizedStack, TerraformBlocks, TerraformJson } from "../../../systems/terraform/manifest";
 
 export interface StackModel {
   readonly id: string;
-  /** Stacks that must be deployed before it, directly. */
+  /** The stack's direct dependencies, which must be deployed first. */
   readonly after: readonly string[];
-  /** Resources that it creates. */
+  /** Number of resources that the stack creates. */
   readonly resources: number;
-  /** Resources that Terraform refuses to destroy. */
+  /** Number of resources that Terraform refuses to destroy (prevent_destroy). */
   readonly kept: number;
-  /** The same by the construct that declares them, in the order of the stack. */
+  /** The stack's resources, grouped by the top-level construct that declares them. */
   readonly constructs: readonly ConstructModel[];
-  /** Data sources: what it looks up while it plans. */
+  /** Number of data sources, excluding remote state. */
   readonly lookups: number;
   readonly reads: readonly Crossing[];
 }
 
 export interface ConstructModel {
-  /** Id of the construct below the stack. */
+  /** Id of a top-level construct of the stack. */
   readonly id: string;
   readonly resources: number;
   readonly types: readonly { readonly type: string; readonly count: number }[];
 }
 
-/** A value that one stack's deploy finds out and another one uses. */
+/** A cross-stack reference: an output of one stack that another stack reads. */
 export interface Crossing {
   readonly from: string;
-  /** Attribute in the stack that has it, for example "tls_self_signed_cert.ca.cert_pem". */
+  /** The referenced attribute in the source stack, such as "tls_self_signed_cert.ca.cert_pem". */
   readonly value: string;
-  /** Where it is used. */
+  /** The providers, locals, resources and data sources that use the value. */
   readonly usedBy: readonly string[];
 }
 
-/** Stacks in the order in which they are deployed. */
+/** Returns a model of each stack, in deploy order. */
 export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>): StackModel[] {
   return deployOrder(stacks).map((id) => {
     const { terraform } = stacks[id];
@@ -49,7 +51,7 @@ export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>):
   });
 }
 
-/** Id of the stack that deploys a job. */
+/** Returns the id of the stack that deploys a job, if any does. */
 export function stackOfJob(job: string, stacks: Readonly<Record<string, SynthesizedStack>>): string | undefined {
   return Object.keys(stacks).find((id) => Object.hasOwn(stacks[id].terraform.resource?.nomad_job ?? {}, job));
 }
@@ -79,7 +81,7 @@ function deployOrder(stacks: Readonly<Record<string, SynthesizedStack>>): string
   return order;
 }
 
-/** Without those that another dependency waits for anyway. */
+/** Returns a stack's dependencies, without those that are already implied transitively. */
 function directDependencies(id: string, stacks: Readonly<Record<string, SynthesizedStack>>): string[] {
   const before = (stack: string): string[] => stacks[stack].dependencies.flatMap((other) => [other, ...before(other)]);
   const own = stacks[id].dependencies;
@@ -123,13 +125,13 @@ function crossings(id: string, stacks: Readonly<Record<string, SynthesizedStack>
     .sort((a, b) => (a.from + a.value < b.from + b.value ? -1 : 1));
 }
 
-/** The expression behind an output, without its braces and the hash of its name. */
+/** Returns an output's expression without the enclosing `${}`, or the output's name if its value is not a string. */
 function outputValue(terraform: TerraformJson | undefined, output: string): string {
   const value = terraform?.output?.[output]?.value;
   return typeof value === "string" ? value.replace(/^\$\{(.*)\}$/s, "$1") : output;
 }
 
-/** Every text of a stack with the name of the block it is in. */
+/** Lists every string in a stack's configuration, paired with the name of the block that contains it. */
 function usedTexts(terraform: TerraformJson): (readonly [string, string])[] {
   const providers = Object.entries(terraform.provider ?? {}).flatMap(([name, config]) =>
     texts(config).map((text) => [`provider ${name}`, text] as const),

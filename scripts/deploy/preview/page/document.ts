@@ -1,8 +1,8 @@
-/** One file that needs nothing but itself: it loads nothing, runs nothing, and may be sent and printed. */
+/** Renders a self-contained HTML document. It has no scripts or external resources, so it can be shared and printed. */
 import { html, type Html } from "./html";
 
 export interface Section {
-  /** For links within the page. */
+  /** The section's HTML id, which the navigation links to. */
   readonly id: string;
   readonly title: string;
   readonly body: Html;
@@ -11,12 +11,12 @@ export interface Section {
 export interface DocumentProps {
   readonly title: string;
   readonly style: Html;
-  /** Above the links to the sections. */
+  /** Content shown above the navigation links. */
   readonly header: Html;
   readonly sections: readonly Section[];
 }
 
-/** The whole text of an HTML page. */
+/** Returns the complete HTML document. */
 export function documentPage({ title, style, header, sections }: DocumentProps): string {
   return html`<!doctype html>
 <html lang="en">

@@ -1,4 +1,4 @@
-/** HTML from templates: every inserted value is escaped, unless it is HTML itself. */
+/** An HTML template tag that escapes every interpolated value, unless it is already `Html`. */
 
 export class Html {
   constructor(readonly text: string) {}
@@ -13,7 +13,7 @@ export function html(parts: TemplateStringsArray, ...contents: readonly Content[
   return new Html(parts.map((part, index) => (index === 0 ? part : render(contents[index - 1]) + part)).join(""));
 }
 
-/** HTML that is taken as it is. Never for what an environment file says. */
+/** Marks text as HTML without escaping it. Never pass values from an environment file. */
 export function raw(text: string): Html {
   return new Html(text);
 }

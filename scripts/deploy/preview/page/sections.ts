@@ -1,4 +1,4 @@
-/** The sections of the page, each from the same model as the terminal's. */
+/** Renders the sections of the preview page, from the same model as the terminal output. */
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
 import { topologySvg } from "../topology";
@@ -152,7 +152,7 @@ function codes(texts: readonly string[]): Html {
   return html`${texts.map((text) => html`<div>${code(text)}</div>`)}`;
 }
 
-/** What stands between backticks as code. */
+/** Renders text as HTML, with each part between backticks as a `<code>` element. */
 function withCode(text: string): Html {
   return html`${text.split("`").map((part, index) => (index % 2 === 0 ? part : code(part)))}`;
 }

@@ -1,11 +1,11 @@
-/** The page's style sheet: system fonts, light and dark, from a phone to a desk. */
+/** The preview page's style sheet: system fonts, light and dark themes, and layouts from phone to desktop width. */
 import { raw } from "./html";
 
-/** Colours of lanes. */
+/** Colors of the topology diagram's flow lines in the light theme. `DARK_HUES` has their dark counterparts. */
 const LIGHT_HUES = ["#9a7300", "#5d6675", "#2460b0", "#0d7f72", "#7448bd", "#b83257", "#bd5c08", "#44801c", "#087b9b"];
 const DARK_HUES = ["#e3b93f", "#a3adbd", "#74a9f0", "#4cc5b4", "#b394f0", "#f07f9d", "#f0a05a", "#93cf66", "#5cc3e0"];
 
-/** How many colours lanes have before they repeat. */
+/** Number of distinct flow line colors. Further lines reuse them. */
 export const HUES = LIGHT_HUES.length;
 
 const colours = (hues: readonly string[]): string => hues.map((hue, index) => `--hue${index}:${hue}`).join(";");

@@ -1,7 +1,10 @@
-/** A table that a phone shows as one card a row. */
+/** Renders an HTML table that narrow screens display as one card per row. */
 import { html, type Html } from "./html";
 
-/** @param name class of the table, for the style sheet. @param head titles of the columns; the first column holds each row's own name */
+/**
+ * @param name the table's CSS class
+ * @param head the column titles. The first column contains the row headers.
+ */
 export function dataTable(name: string, head: readonly string[], rows: readonly (readonly (string | Html)[])[]): Html {
   return html`<div class="table"><table class="${name}">
 <thead><tr>${head.map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>

@@ -1,7 +1,7 @@
-/** Columns of plain text that fit a width: the widest cells wrap at words. */
+/** Formats plain-text tables within a maximum width, by word-wrapping the widest cells. */
 
 export interface TableOptions {
-  /** Columns that the whole table may take, the indent included. */
+  /** Maximum width of the table in characters, including the indent. */
   readonly width: number;
   /** Spaces before each line. @default 2 */
   readonly indent?: number;
@@ -9,10 +9,10 @@ export interface TableOptions {
   readonly gap?: number;
 }
 
-/** A space at which no line is broken; printed as any other. */
+/** A non-breaking space: prevents wrapping, and is printed as a regular space. */
 export const KEPT_TOGETHER = "\u00a0";
 
-/** Lines of a table; no line ends in a space. */
+/** Formats rows as aligned lines without trailing spaces. */
 export function table(rows: readonly (readonly string[])[], { width, indent = 2, gap = 2 }: TableOptions): string[] {
   const widths = columnWidths(rows, width - indent, gap);
   return rows.flatMap((row) => {
@@ -29,7 +29,7 @@ export function table(rows: readonly (readonly string[])[], { width, indent = 2,
   });
 }
 
-/** Natural widths; while they do not fit, the widest column gives way, but not below its longest word. */
+/** Computes the column widths: shrinks the widest column until the table fits, but never below its longest word. */
 function columnWidths(rows: readonly (readonly string[])[], room: number, gap: number): number[] {
   const columns = Math.max(0, ...rows.map((row) => row.length));
   const cells = Array.from({ length: columns }, (_, column) => rows.map((row) => row[column] ?? ""));
@@ -46,12 +46,12 @@ function columnWidths(rows: readonly (readonly string[])[], room: number, gap: n
   return widths;
 }
 
-/** Lines of a sentence, indented like a table. */
+/** Word-wraps a sentence, with the same indent as a table. */
 export function sentence(text: string, { width, indent = 2 }: TableOptions): string[] {
   return table([[text]], { width, indent });
 }
 
-/** Lines of at most `width` characters, broken at spaces; a longer word stands alone. */
+/** Word-wraps text to `width` characters. A longer word gets its own line. */
 export function wrap(text: string, width: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(" ")) {

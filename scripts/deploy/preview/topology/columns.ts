@@ -1,11 +1,11 @@
-/** The nodes as columns of the drawing. */
+/** Lays out the nodes as columns of the topology diagram. */
 import type { PlatformModel } from "../model";
 import type { NodeModel } from "../model/nodes";
 import { NOMAD_PORTS } from "./copies";
 import type { Measures } from "./layout";
 
 export interface Column {
-  /** Id of its box. */
+  /** Id of the box that frames the column. */
   readonly id: string;
   readonly node: string;
   readonly name: string;
@@ -13,13 +13,13 @@ export interface Column {
   readonly x: number;
   readonly width: number;
   readonly witness: boolean;
-  /** No column, but a box below the others. */
+  /** True if the node is drawn as a box below the columns, as the witness is in the narrow layout. */
   readonly below: boolean;
 }
 
 const GAP = 10;
 
-/** @param left where the first column begins */
+/** @param left x coordinate of the first column, in pixels */
 export function columnsOf({ nodes }: PlatformModel, { width, witness }: Measures, left: number): Column[] {
   const apps = nodes.filter((node) => node.role === "app");
   const witnesses = nodes.filter((node) => node.role === "witness");

@@ -1,11 +1,14 @@
-/** Which copies of a job stand in which node's column. */
+/** Assigns a job's allocations to the node columns of the topology diagram. */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { PlatformModel } from "../model";
 import { PARTIES, type Party } from "../model/flows";
 import type { JobModel, PortModel } from "../model/jobs";
 import type { Column } from "./columns";
 
-/** Copies of a job as they are drawn: in one column, or floating over several. */
+/**
+ * A box that represents a job's allocations. It sits in one node's column, or spans several ("floating") if the node is
+ * not fixed.
+ */
 export interface DrawnCopy {
   readonly from: Column;
   readonly to: Column;
@@ -13,7 +16,7 @@ export interface DrawnCopy {
   readonly lines: readonly string[];
 }
 
-/** API, RPC and gossip. */
+/** Label that lists Nomad's API, RPC and gossip ports. */
 export const NOMAD_PORTS = `${CLUSTER_PORTS.nomadHttp} ${CLUSTER_PORTS.nomadRpc} ${CLUSTER_PORTS.nomadSerf}`;
 
 export function copiesOf(model: PlatformModel, party: Party, columns: readonly Column[]): DrawnCopy[] {

@@ -1,4 +1,4 @@
-/** A drawing as plain values: boxes, texts inside boxes, and wires. */
+/** Data types and text measurement for the topology diagram: boxes, labels, and wires (the lines that show flows). */
 
 export interface Box {
   readonly id: string;
@@ -6,18 +6,18 @@ export interface Box {
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** `frame`: not drawn, it only says where texts belong. */
+  /** The box's CSS class. A `frame` is invisible, and only bounds its labels. */
   readonly style: "node" | "witness" | "job" | "copy" | "floating" | "people" | "outside" | "frame";
 }
 
 export interface Label {
-  /** Id of the box that it must stay in. */
+  /** Id of the box that must contain the label. */
   readonly in: string;
   readonly x: number;
-  /** Baseline. */
+  /** The y coordinate of the text's baseline. */
   readonly y: number;
   readonly text: string;
-  /** Uncut, where it had to be cut. */
+  /** The full text, if `text` was truncated. */
   readonly whole?: string;
   readonly style: TextStyle;
   readonly anchor?: "start" | "middle" | "end";
@@ -25,7 +25,10 @@ export interface Label {
 
 export type TextStyle = "name" | "detail" | "port";
 
-/** Text sizes in pixels, and the width of an ordinary letter as a share of it: the widest that common system fonts have. */
+/**
+ * Metrics of each text style: font size in pixels, and an ordinary letter's width as a fraction of that size, for the
+ * widest common system font.
+ */
 export const TEXT: Readonly<
   Record<TextStyle, { readonly size: number; readonly letter: number; readonly monospaced: boolean }>
 > = {
@@ -34,9 +37,9 @@ export const TEXT: Readonly<
   port: { size: 11, letter: 0.605, monospaced: true },
 };
 
-/** Wires of one lane. */
+/** The flow lines of one lane: a vertical line at `x`, with a branch to each caller and callee. */
 export interface Wires {
-  /** Index into the palette. */
+  /** Index into the color palette. */
   readonly hue: number;
   readonly title: string;
   readonly x: number;
@@ -44,7 +47,7 @@ export interface Wires {
 }
 
 export interface WireEnd {
-  /** Where it meets a row. */
+  /** The x coordinate at which the line meets its row. */
   readonly x: number;
   readonly y: number;
   readonly called: boolean;
@@ -58,7 +61,7 @@ export interface Drawing {
   readonly wires: readonly Wires[];
 }
 
-/** Width of a text, rather too wide than too narrow: nobody knows the reader's fonts. */
+/** Estimates a text's width in pixels. Overestimates, because the reader's fonts are unknown. */
 export function textWidth(text: string, style: TextStyle): number {
   const { size, letter, monospaced } = TEXT[style];
   return [...text].reduce((sum, character) => sum + (monospaced ? 1 : relativeWidth(character)), 0) * size * letter;
@@ -70,7 +73,7 @@ function relativeWidth(character: string): number {
   return /[A-Z]/.test(character) ? 1.15 : 1;
 }
 
-/** The text, or as much of it as fits `width` with an ellipsis. */
+/** Truncates text with an ellipsis if it does not fit in `width` pixels. */
 export function fitted(text: string, width: number, style: TextStyle): Pick<Label, "text" | "whole"> {
   if (textWidth(text, style) <= width) return { text };
   let kept = [...text];
@@ -78,7 +81,7 @@ export function fitted(text: string, width: number, style: TextStyle): Pick<Labe
   return { text: `${kept.join("")}…`, whole: text };
 }
 
-/** At most two lines of a sentence; the rest is cut. */
+/** Splits text into at most two lines. The second line may exceed `width`, and is truncated when it is drawn. */
 export function twoLines(text: string, width: number, style: TextStyle): string[] {
   const words = text.split(" ");
   let first = words.length;

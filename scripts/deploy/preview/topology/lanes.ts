@@ -1,7 +1,6 @@
 /**
- * Flows as lanes beside the rows of a drawing: one vertical line joins callers
- * and called. Lines run apart from each other, so no number of flows makes
- * a tangle, and flows with the same callers share one.
+ * Groups flows into lanes: vertical lines beside the diagram's rows that connect callers to callees. Lanes never
+ * overlap, so the diagram stays readable with any number of flows. Flows with the same callers share a lane.
  */
 import type { Flow, Party } from "../model/flows";
 
@@ -13,7 +12,10 @@ export interface Lane {
   readonly title: string;
 }
 
-/** @param rows parties from top to bottom; a flow of a party that is not among them is left out */
+/**
+ * Groups flows into lanes, and assigns each lane a column.
+ * @param rows the diagram's rows, top to bottom. A flow whose caller or callee has no row is omitted.
+ */
 export function lanes(rows: readonly Party[], flows: readonly Flow[]): Lane[] {
   const row = new Map(rows.map((party, index) => [party.id, index]));
   const drawn = flows.filter((flow) => row.has(flow.from) && row.has(flow.to));
@@ -37,7 +39,9 @@ export function lanes(rows: readonly Party[], flows: readonly Flow[]): Lane[] {
   return packed(joined, row);
 }
 
-/** People have a lane each; what is called by the same callers has one together. */
+/**
+ * Groups flows into lanes: one per caller (`from`), or one per set of callees that have the same callers (`callers`).
+ */
 function groupsOf(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
   const callersOf = (to: string): string =>
     flows
@@ -59,7 +63,10 @@ function titleOf(group: readonly Flow[]): string {
     .join("\n");
 }
 
-/** Short lanes next to the rows, long ones outside; two share a column where neither passes the other's rows. */
+/**
+ * Assigns lanes to columns, with the shortest nearest to the rows. Lanes share a column if their row ranges do not
+ * overlap.
+ */
 function packed(joined: readonly Omit<Lane, "column">[], row: ReadonlyMap<string, number>): Lane[] {
   const extent = ({ callers, called }: Omit<Lane, "column">): [number, number] => {
     const touched = [...callers, ...called].map((id) => row.get(id)!);

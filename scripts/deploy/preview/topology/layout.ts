@@ -1,4 +1,6 @@
-/** Places nodes, jobs and everybody else: rows are who calls and is called, columns are nodes, lanes are flows. */
+/**
+ * Lays out the topology diagram: rows are callers and callees, columns are nodes, and lanes (vertical lines) are flows.
+ */
 import type { PlatformModel } from "../model";
 import type { Party } from "../model/flows";
 import { columnsOf } from "./columns";
@@ -9,24 +11,24 @@ import { noteOf } from "./notes";
 import { Sheet } from "./sheet";
 import { wiresOf } from "./wires";
 
-/** Measures of a drawing, in pixels. */
+/** Dimensions of a diagram layout, in pixels. */
 export interface Measures {
   readonly width: number;
   /** Distance between lanes. */
   readonly lane: number;
-  /** Width of the column with names; 0: names stand above their copies. */
+  /** Width of the name column. If 0, each job's name is drawn above its allocations. */
   readonly names: number;
-  /** Width of the witness's column; 0: the witness stands below. */
+  /** Width of the witness's column. If 0, the witness is drawn below the app nodes. */
   readonly witness: number;
-  /** Distance between wires where they meet a row. */
+  /** Vertical distance between flow lines where they meet a row. */
   readonly wire: number;
 }
 
 export const WIDE: Measures = { width: 1120, lane: 16, names: 200, witness: 170, wire: 8 };
-/** As wide as a phone's page leaves room for, so nothing is scaled down. */
+/** Layout for phones. It fits the page's width, so that the diagram is not scaled down. */
 export const NARROW: Measures = { width: 358, lane: 7, names: 0, witness: 0, wire: 6 };
 
-/** Room for arrows between the lanes and the rows. */
+/** Width reserved for arrows between the lanes and the rows, in pixels. */
 const ARROWS = 18;
 
 export function layout(model: PlatformModel, measures: Measures): Drawing {
@@ -57,7 +59,7 @@ export function layout(model: PlatformModel, measures: Measures): Drawing {
   };
 }
 
-/** People above, then jobs and the cluster, then what is outside. */
+/** Returns the rows from top to bottom: people, jobs, the cluster, then external systems. */
 function ordered({ parties }: PlatformModel): Party[] {
   const rank = { people: 0, job: 1, cluster: 2, outside: 3 };
   return [...parties].sort((a, b) => rank[a.kind] - rank[b.kind]);

@@ -1,4 +1,7 @@
-/** What a wide drawing says beside those who are outside the cluster: whom they reach, or who reaches them. */
+/**
+ * Builds the note that the wide diagram shows beside people and external systems: what they may reach, or what reaches
+ * them.
+ */
 import type { PlatformModel } from "../model";
 import type { Party } from "../model/flows";
 import { listed } from "../words";

@@ -1,4 +1,4 @@
-/** The sheet on which rows are put one below the other. */
+/** Builds the topology diagram's boxes and labels row by row, from top to bottom. */
 import type { Party } from "../model/flows";
 import type { Column } from "./columns";
 import type { DrawnCopy } from "./copies";
@@ -8,14 +8,14 @@ import type { Anchor } from "./wires";
 
 const LINE = 15;
 const ROW_GAP = 14;
-/** Height of a box with a name and a line below it. */
+/** Height in pixels of a box with a name and one detail line. */
 const TWO_LINES = 44;
 const NAME_ABOVE = 19;
 
 export class Sheet {
   readonly boxes: Box[] = [];
   readonly labels: Label[] = [];
-  /** Where wires meet each row, by its party. */
+  /** The edge at which flow lines meet each row, by participant id. */
   readonly anchors = new Map<string, Anchor>();
   private y = 2;
   private nodesTop = 0;
@@ -30,7 +30,10 @@ export class Sheet {
     return Math.ceil(this.y);
   }
 
-  /** A party outside the cluster. @param room height that its wires need */
+  /**
+   * Adds a row for people or an external system.
+   * @param room minimum height for the row's flow lines, in pixels
+   */
   outsider({ id, kind, label, detail }: Party, note: string, room: number): void {
     const { names, width } = this.measures;
     const height = Math.max(TWO_LINES, room);
@@ -50,7 +53,7 @@ export class Sheet {
     this.y += height + 8;
   }
 
-  /** Beside the box, at most two lines. */
+  /** Adds a note of at most two lines beside a row's box. */
   private note(id: string, text: string, x: number, height: number): void {
     const width = this.measures.width - x;
     const box = `note ${id}`;
@@ -76,7 +79,10 @@ export class Sheet {
     this.y += headHeight(beside) + (this.measures.names ? 4 : 12);
   }
 
-  /** A job, or the cluster's own servers, with its copies on the nodes. @param room height that its wires need */
+  /**
+   * Adds a row for a job or the Nomad servers, with its allocations in the node columns.
+   * @param room minimum height for the row's flow lines, in pixels
+   */
   inside({ id, label, detail }: Party, copies: readonly DrawnCopy[], room: number): void {
     const { names } = this.measures;
     const copyHeight = Math.max(Math.max(...copies.map(({ lines }) => lines.length), 1) * LINE + 13, names ? 0 : room);
@@ -97,7 +103,7 @@ export class Sheet {
     this.anchors.set(box.id, { x: box.x, top: box.y, bottom: box.y + box.height });
   }
 
-  /** Without the prefix that all jobs share, for which there is no room. */
+  /** Adds a job's name above its row. The shared "gvfx-" prefix is dropped to save space. */
   private nameAbove(name: string, detail: string): void {
     const [first, second] = this.columns;
     this.label(first.id, first.x + 10, this.y + 12, first.width - 14, name.replace(/^gvfx-/, ""), "name");
@@ -122,7 +128,9 @@ export class Sheet {
     );
   }
 
-  /** Frames of the nodes, now that their height is known, and nodes that have no column. */
+  /**
+   * Adds the frames of the node columns, now that their height is known, and then the nodes that are drawn below them.
+   */
   closeNodes(): void {
     const frame = ({ id, x, width, witness }: Column, y: number, height: number): Box => ({
       id,

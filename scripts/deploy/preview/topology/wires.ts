@@ -1,16 +1,16 @@
-/** Where lanes meet rows. */
+/** Computes the points at which flow lines meet the rows of the topology diagram. */
 import type { Party } from "../model/flows";
 import type { WireEnd, Wires } from "./drawing";
 import type { Lane } from "./lanes";
 
-/** The side of a row on which wires meet it. */
+/** The left edge of a row, where flow lines attach. */
 export interface Anchor {
   readonly x: number;
   readonly top: number;
   readonly bottom: number;
 }
 
-/** Room for the point of an arrow, in pixels. */
+/** Space reserved for an arrowhead, in pixels. */
 const ARROW = 4;
 
 export function wiresOf(
@@ -23,7 +23,7 @@ export function wiresOf(
   const middle = (id: string): number => (anchors.get(id)!.top + anchors.get(id)!.bottom) / 2;
   for (const { id } of rows) {
     const { x, top, bottom } = anchors.get(id)!;
-    // Lanes that come from above meet the row above those that go on below, so wires cross less.
+    // Lanes that lead upward attach above those that lead downward, which reduces crossings.
     const pull = (lane: Lane): number => {
       const others = [...lane.callers, ...lane.called].filter((other) => other !== id).map(middle);
       return others.reduce((sum, y) => sum + y, 0) / others.length - middle(id);
@@ -38,7 +38,7 @@ export function wiresOf(
         .push({ x: called ? x - ARROW : x, y: top + ((index + 1) / (meeting.length + 1)) * (bottom - top), called });
     });
   }
-  // Neighbours are told apart by colour: hues follow the lanes from the outside in.
+  // Assign colors from the outermost lane inward, so that neighboring lanes differ.
   const fromOutside = [...drawn].sort((a, b) => b.column - a.column);
   return drawn.map((lane) => ({
     hue: fromOutside.indexOf(lane),
