@@ -21,8 +21,8 @@ export interface AppSource {
   /** Names of the images to build from the checkout. @default all three */
   readonly only?: readonly string[];
   /**
-   * Image of the real Convex backend, which runs the checkout's functions. @default the Convex double, with its
-   * built-in functions
+   * Image of the real Convex backend, which runs the checkout's functions.
+   * @default the Convex double, with its built-in functions
    */
   readonly convex?: string;
   /** PEM file of the CAs that the image build must trust behind a TLS-intercepting proxy. */
@@ -79,8 +79,8 @@ export function appSources(lab: Lab, source: AppSource | undefined): Readonly<Re
 }
 
 /**
- * Builds the app's images from the checkout. @throws Error when the folder is not a checkout of the app, or a build
- * fails
+ * Builds the app's images from the checkout.
+ * @throws Error when the folder is not a checkout of the app, or a build fails
  */
 export async function buildAppImages(
   env: Environment,

@@ -71,8 +71,8 @@ export class LabRegistry {
   }
 
   /**
-   * Pulls the third-party images that the local Docker daemon lacks. @throws Error that lists those that cannot be
-   * pulled, and how to get them
+   * Pulls the third-party images that the local Docker daemon lacks.
+   * @throws Error that lists those that cannot be pulled, and how to get them
    */
   async fetchSources(onLine: (line: string) => void): Promise<void> {
     const { images, tailnet } = this.lab;

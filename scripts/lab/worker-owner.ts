@@ -17,8 +17,8 @@ import { textGiven } from "../worker/text";
 export interface OwnerStepOptions extends Pick<GiveOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: Commands;
   /**
-   * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner. @default hand over
-   * on the first run only
+   * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner.
+   * @default hand over on the first run only
    */
   readonly choice: Side | undefined;
   /**

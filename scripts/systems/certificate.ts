@@ -7,7 +7,8 @@ const CONNECT_TIMEOUT = Duration.seconds(3);
 
 /**
  * Returns the expiry time of a server's certificate. Skips verification so that expired certificates can be read; no
- * data is sent. @throws Unreachable
+ * data is sent.
+ * @throws Unreachable
  */
 export function readCertificateExpiry(url: string): Promise<Date> {
   const { hostname: host, port } = new URL(url);

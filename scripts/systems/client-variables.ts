@@ -16,8 +16,8 @@ export function readVariable(variables: Variables, name: string): string | undef
 }
 
 /**
- * Throws an error that rejects an environment variable. @param problem text that follows the variable's name; must not
- * quote a value that may be secret
+ * Throws an error that rejects an environment variable.
+ * @param problem text that follows the variable's name; must not quote a value that may be secret
  */
 export function refuseVariable(name: string, problem: string, fix: string = `unset ${name}`): never {
   throw new ProblemError("unsupported-variable", { name }, `${name} ${problem}, so nothing was sent.\nFix: ${fix}`);

@@ -17,8 +17,8 @@ import { operatorHints } from "./operator/hints";
 import { operatorVariables } from "./operator/variables";
 
 /**
- * Returns a lazy connection, which sends no request and reads no credential until it is used. @param engine the Docker
- * daemon that runs a lab's machines
+ * Returns a lazy connection, which sends no request and reads no credential until it is used.
+ * @param engine the Docker daemon that runs a lab's machines
  */
 export function connect(
   env: Environment,

@@ -52,8 +52,8 @@ export interface Connection {
   /** The process environment. A secret that is set here overrides the secret store. */
   readonly variables: Variables;
   /**
-   * Returns the available credentials, which have deploy permissions. @throws Error when a variable names a file that
-   * cannot be read
+   * Returns the available credentials, which have deploy permissions.
+   * @throws Error when a variable names a file that cannot be read
    */
   credentials(): Credentials;
   /** The SSH private key file. @default the operator's SSH configuration */
@@ -61,8 +61,8 @@ export interface Connection {
   /** Returns Nomad's addresses with a token for the role. @throws MissingCredential */
   nomad(role: NomadRole): NomadEndpoint;
   /**
-   * Returns Consul's addresses and token. @throws MissingCredential when there is no token, unless called with
-   * "anybody"
+   * Returns Consul's addresses and token.
+   * @throws MissingCredential when there is no token, unless called with "anybody"
    */
   consul(): ConsulEndpoint;
   consul(who: "anybody"): Omit<ConsulEndpoint, "token"> & Partial<Pick<ConsulEndpoint, "token">>;
@@ -74,13 +74,14 @@ export interface Connection {
    */
   secrets(purpose: string): SecretStore;
   /**
-   * Returns a Vault client, for operations other than reading and writing secrets. @throws MissingCredential, or Error
-   * when the environment has no Vault
+   * Returns a Vault client, for operations other than reading and writing secrets.
+   * @throws MissingCredential, or Error when the environment has no Vault
    */
   vault(purpose: string, transport?: TransportOptions): VaultClient;
   /**
-   * Returns a machine's SSH target. @param name an app node's name, or "legacy" @throws Error when the machine or its
-   * host key is unknown
+   * Returns a machine's SSH target.
+   * @param name an app node's name, or "legacy"
+   * @throws Error when the machine or its host key is unknown
    */
   machine(name: string): SshTarget;
   /**
@@ -90,13 +91,13 @@ export interface Connection {
    */
   urls(what: string, services: readonly ServiceAddress[]): string[];
   /**
-   * Translates a cluster address, `host:port`, to one reachable from this machine. @throws Error when a lab does not
-   * publish the port
+   * Translates a cluster address, `host:port`, to one reachable from this machine.
+   * @throws Error when a lab does not publish the port
    */
   translateAddress(address: string): string;
   /**
-   * Returns the machines from which network access can be tested, including the operator's. @throws Error when the
-   * environment has no tailnet
+   * Returns the machines from which network access can be tested, including the operator's.
+   * @throws Error when the environment has no tailnet
    */
   probeHosts(): readonly ProbeHost[];
   /** Reads /state from a worker's lease program. */

@@ -9,8 +9,8 @@ import { exampleHosts, hostsIn } from "../../environments/documentation";
 let blocked: { readonly file: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
 /**
- * Blocks connections to the example hosts that remain in the environment. @param file the environment file, for the
- * error message
+ * Blocks connections to the example hosts that remain in the environment.
+ * @param file the environment file, for the error message
  */
 export function blockExampleHosts(environment: object, file: string): void {
   blocked = { file, hosts: exampleHosts(environment) };

@@ -173,8 +173,8 @@ export class HcpClient {
   }
 
   /**
-   * Returns the names of the environment variables that variable sets give every workspace in a project. @param
-   * projectId undefined for global sets only
+   * Returns the names of the environment variables that variable sets give every workspace in a project.
+   * @param projectId undefined for global sets only
    */
   async sharedVariables(projectId: string | undefined): Promise<string[]> {
     return [

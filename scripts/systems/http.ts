@@ -212,8 +212,8 @@ interface FailoverOptions extends RequestOptions {
 }
 
 /**
- * Sends a request to each server in turn until one responds. @throws Unreachable for the first address, which operators
- * recognize, if none responds
+ * Sends a request to each server in turn until one responds.
+ * @throws Unreachable for the first address, which operators recognize, if none responds
  */
 export async function requestAny(
   system: string,

@@ -99,8 +99,8 @@ const script = (...lines: readonly string[]): string =>
   `${AGENT}\nmain() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
 
 /**
- * Returns a script that reports a node's system, memory, agents and registry credentials. @param address the node's
- * tailnet address
+ * Returns a script that reports a node's system, memory, agents and registry credentials.
+ * @param address the node's tailnet address
  */
 export function nodeScript(address: string, registryHost: string, variables: Variables): string {
   return script(
@@ -132,8 +132,8 @@ function fieldsOf(node: string, lines: readonly string[]): Fields {
 }
 
 /**
- * Parses the output of `nodeScript`. @throws UserError when the node cannot be used, or an agent on it cannot be
- * queried
+ * Parses the output of `nodeScript`.
+ * @throws UserError when the node cannot be used, or an agent on it cannot be queried
  */
 export function parseNodeFacts(node: string, lines: readonly string[]): NodeFacts {
   const fields = fieldsOf(node, lines);

@@ -15,8 +15,8 @@ export function isPrivateUrl(url: URL): boolean {
 }
 
 /**
- * Returns the proxy to use for a URL, if any. @throws ProblemError when HTTPS_PROXY applies and is not an HTTP proxy's
- * address
+ * Returns the proxy to use for a URL, if any.
+ * @throws ProblemError when HTTPS_PROXY applies and is not an HTTP proxy's address
  */
 export function findProxy(url: URL, variables: Variables = process.env): URL | undefined {
   const proxy = readVariable(variables, "HTTPS_PROXY");

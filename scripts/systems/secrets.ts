@@ -44,8 +44,8 @@ export async function readSecretValue(connection: Connection, field: string): Pr
 }
 
 /**
- * Reads a secret from the store only; undefined if it is missing, or there is no token for the store. @throws
- * SecretDenied
+ * Reads a secret from the store only; undefined if it is missing, or there is no token for the store.
+ * @throws SecretDenied
  */
 export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
   const { path } = findSecret(field);

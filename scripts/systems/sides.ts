@@ -5,7 +5,8 @@ import { LEGACY } from "./machines";
 import { WORKER_OWNERS } from "../../contracts/services";
 
 /**
- * Returns a service's URLs: both gateways for the Nomad side, or the legacy host. @throws Error when none is reachable
+ * Returns a service's URLs: both gateways for the Nomad side, or the legacy host.
+ * @throws Error when none is reachable
  */
 export function resolveSideUrls(
   { env, urls }: Connection,

@@ -53,8 +53,8 @@ export class SshFailure extends Error {
 
 export interface ScriptRun {
   /**
-   * Environment of the ssh process, which locates its agent, home directory and PATH. @default this process's
-   * environment
+   * Environment of the ssh process, which locates its agent, home directory and PATH.
+   * @default this process's environment
    */
   readonly variables?: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal;

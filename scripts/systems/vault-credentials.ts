@@ -13,8 +13,8 @@ export interface VaultCredentials {
 }
 
 /**
- * Reads Vault's credentials from the VAULT_ variables and ~/.vault-token. @throws Error when a variable names a file or
- * folder that cannot be read
+ * Reads Vault's credentials from the VAULT_ variables and ~/.vault-token.
+ * @throws Error when a variable names a file or folder that cannot be read
  */
 export function readVaultCredentials(variables: Variables, readFile: (path: string) => string): VaultCredentials {
   const set = (name: string): string | undefined => variables[name]?.trim() || undefined;

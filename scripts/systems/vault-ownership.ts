@@ -46,8 +46,8 @@ export function kvMountConflict(
 }
 
 /**
- * Returns a conflict unless `mount` is a KV version 2 mount at exactly `kvMount`. @param path the mount's path, which
- * may be above or below `kvMount`
+ * Returns a conflict unless `mount` is a KV version 2 mount at exactly `kvMount`.
+ * @param path the mount's path, which may be above or below `kvMount`
  */
 export function kvTypeConflict(
   kvMount: string,

@@ -57,8 +57,8 @@ export interface BreakerProps extends NetworkNamespacesProps {
   /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
   readonly jobs: JobControl | undefined;
   /**
-   * Addresses of the container through which this machine joins the lab's tailnet. @default none: this machine connects
-   * through the container network's gateway
+   * Addresses of the container through which this machine joins the lab's tailnet.
+   * @default none: this machine connects through the container network's gateway
    */
   readonly operator?: { readonly tailnet: string; readonly container: string };
   /** Record of the active faults. @default .gvfx/lab/broken.json */

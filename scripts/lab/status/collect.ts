@@ -18,8 +18,8 @@ export interface StatusSources {
 }
 
 /**
- * Returns the status of the lab's machines, cluster and jobs. @throws EngineError when the Docker daemon does not
- * respond
+ * Returns the status of the lab's machines, cluster and jobs.
+ * @throws EngineError when the Docker daemon does not respond
  */
 export async function collectStatus(
   env: Environment,

@@ -12,8 +12,8 @@ const stateSchema = z.object({ trading: z.enum(["halted", "open"]), inFlight: z.
 export type GatewayTrading = z.output<typeof stateSchema>;
 
 /**
- * Returns whether a gateway has halted trading, and its number of requests in flight. @throws Unreachable, or Error if
- * the gateway predates trading halts
+ * Returns whether a gateway has halted trading, and its number of requests in flight.
+ * @throws Unreachable, or Error if the gateway predates trading halts
  */
 export async function readGatewayTrading(address: string): Promise<GatewayTrading> {
   const { text } = await request(`${address}${TRADING_STATE_PATH}`, {

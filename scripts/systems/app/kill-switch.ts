@@ -39,8 +39,9 @@ export type KillSwitchAction =
   | { readonly kind: "clear" };
 
 /**
- * Applies an action to the kill switch. @returns the stored state after the action @throws NoConfiguration, or Error if
- * that state is unknown
+ * Applies an action to the kill switch.
+ * @returns the stored state after the action
+ * @throws NoConfiguration, or Error if that state is unknown
  */
 export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchReading>;
 
@@ -63,8 +64,8 @@ const readingSchema = z.object({
 });
 
 /**
- * Creates a kill switch client that uses the app's API. @param side the side that must respond, if `address` is a
- * gateway. @default any
+ * Creates a kill switch client that uses the app's API.
+ * @param side the side that must respond, if `address` is a gateway. @default any
  */
 export function apiKillSwitch(
   address: string,

@@ -147,8 +147,8 @@ export interface LegacyApi {
   /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */
   setKillSwitch(agent: string, to: KillSwitch): Promise<void>;
   /**
-   * Has the app query the exchange for every unsettled order. @returns how many were checked, and how many queries
-   * failed
+   * Has the app query the exchange for every unsettled order.
+   * @returns how many were checked, and how many queries failed
    */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
   /** Returns the open trades. Use only for messages: the app returns an empty list when its store fails. */

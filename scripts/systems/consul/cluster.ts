@@ -55,8 +55,8 @@ export class ConsulCluster {
   ) {}
 
   /**
-   * Reads a key; undefined if it does not exist. @throws Error when the token may not read it, even if Consul reports
-   * that as 404
+   * Reads a key; undefined if it does not exist.
+   * @throws Error when the token may not read it, even if Consul reports that as 404
    */
   async read(key: string): Promise<ConsulEntry | undefined> {
     const response = await this.send("GET", `/v1/kv/${key}?consistent`);
@@ -95,7 +95,8 @@ export class ConsulCluster {
   }
 
   /**
-   * Writes a key with check-and-set. @param previous the entry as last read; undefined if the key must not exist
+   * Writes a key with check-and-set.
+   * @param previous the entry as last read; undefined if the key must not exist
    * @returns false if the key has changed since
    */
   async write(key: string, value: string, previous: ConsulEntry | undefined): Promise<boolean> {
@@ -135,8 +136,9 @@ export class ConsulCluster {
   }
 
   /**
-   * Reads a session. @param what names the session in errors @returns "gone" if it does not exist, "hidden" if the
-   * token may not read it
+   * Reads a session.
+   * @param what names the session in errors
+   * @returns "gone" if it does not exist, "hidden" if the token may not read it
    */
   async session(id: string, what: string): Promise<z.output<typeof sessionSchema>[number] | "gone" | "hidden"> {
     const response = await this.send("GET", `/v1/session/info/${encodeURIComponent(id)}?consistent`);

@@ -30,8 +30,8 @@ export interface ConvexAccess {
 }
 
 /**
- * Returns the address and admin key accessors for a side's Convex. @throws Error when the lab is not up, or does not
- * publish Convex's port
+ * Returns the address and admin key accessors for a side's Convex.
+ * @throws Error when the lab is not up, or does not publish Convex's port
  */
 export function convexAccess(connection: Connection, side: Side): ConvexAccess {
   const cached = memoize(
@@ -48,8 +48,8 @@ export function convexAccess(connection: Connection, side: Side): ConvexAccess {
 }
 
 /**
- * Returns the URL of a side's Convex as reached from the operator's machine. @throws Error when a lab does not publish
- * its port
+ * Returns the URL of a side's Convex as reached from the operator's machine.
+ * @throws Error when a lab does not publish its port
  */
 export function convexAddress({ env, urls }: Connection, side: Side): string {
   const { dataPlane, legacy, nodes, ports } = env;

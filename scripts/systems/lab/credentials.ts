@@ -57,7 +57,8 @@ function text(outputs: Outputs, name: string): string {
 }
 
 /**
- * Reads the lab's endpoints, tokens and SSH keys from its Terraform states. @throws Error when LabStack is not deployed
+ * Reads the lab's endpoints, tokens and SSH keys from its Terraform states.
+ * @throws Error when LabStack is not deployed
  */
 export function labAccess(env: Environment): LabAccess {
   const lab = stackOutputs(env, "lab");

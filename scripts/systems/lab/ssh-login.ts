@@ -45,8 +45,8 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
 }
 
 /**
- * Writes the lab's SSH private key from the Terraform state to a file, and returns its path. @throws Error when the lab
- * is not up
+ * Writes the lab's SSH private key from the Terraform state to a file, and returns its path.
+ * @throws Error when the lab is not up
  */
 export function labIdentity(env: Environment, lab: Lab): string {
   writeSshLogin(env, lab, labAccess(env));

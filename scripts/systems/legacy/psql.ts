@@ -13,8 +13,8 @@ export const inBash = (body: string): string =>
 export const PSQL = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
 /**
- * Returns an `export` command that points Postgres client programs at a database. @param variables from
- * `libpqVariables`
+ * Returns an `export` command that points Postgres client programs at a database.
+ * @param variables from `libpqVariables`
  */
 export const exportConnection = (variables: string): string =>
   `export ${variables} PGOPTIONS=${quoted(OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;

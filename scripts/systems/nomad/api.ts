@@ -100,8 +100,8 @@ export class NomadApi {
   }
 
   /**
-   * Sends a request, retrying for up to `leaderTimeout` while there is no leader. @throws Unreachable when no server
-   * responds
+   * Sends a request, retrying for up to `leaderTimeout` while there is no leader.
+   * @throws Unreachable when no server responds
    */
   async send(path: string, options: NomadRequest = {}): Promise<HttpResponse> {
     const end = Date.now() + (this.endpoint.leaderTimeout?.milliseconds ?? 0);

@@ -59,8 +59,9 @@ export class NomadSecretStore implements SecretStore {
   }
 
   /**
-   * Writes a variable with check-and-set. @param index its expected ModifyIndex; 0 if it must not exist @returns false
-   * on a conflict
+   * Writes a variable with check-and-set.
+   * @param index its expected ModifyIndex; 0 if it must not exist
+   * @returns false on a conflict
    */
   private async put(path: string, variable: string, items: SecretFields, index: number): Promise<boolean> {
     const response = await this.api.send(`/v1/var/${variable}?cas=${index}`, {

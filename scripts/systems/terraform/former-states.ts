@@ -54,8 +54,8 @@ export function findFormerStates(env: Environment, folder?: string): FormerState
 }
 
 /**
- * Lists the state files and backups left by Terraform and by a state move. They still contain secrets. @param folder an
- * additional folder to search
+ * Lists the state files and backups left by Terraform and by a state move. They still contain secrets.
+ * @param folder an additional folder to search
  */
 export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
   const copies = STACK_IDS.flatMap((stack) =>

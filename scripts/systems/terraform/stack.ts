@@ -39,7 +39,8 @@ export const CHANGES = 2;
 
 /**
  * Calls `init` if the executable, providers or backend have changed since the last time. The executable matters because
- * OpenTofu locks different providers than Terraform. @param folder the stack's folder
+ * OpenTofu locks different providers than Terraform.
+ * @param folder the stack's folder
  */
 export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
   const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };

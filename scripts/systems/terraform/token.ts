@@ -3,8 +3,8 @@
 type Variables = Readonly<Record<string, string | undefined>>;
 
 /**
- * Returns the name of the TF_TOKEN_ variable that Terraform reads for a host. @param hostname "app.terraform.io", or
- * that of an Enterprise installation
+ * Returns the name of the TF_TOKEN_ variable that Terraform reads for a host.
+ * @param hostname "app.terraform.io", or that of an Enterprise installation
  */
 export function hostTokenVariable(hostname: string): string {
   return `TF_TOKEN_${hostname.replace(/-/g, "__").replace(/\./g, "_")}`;

@@ -26,8 +26,8 @@ export function isSecretKey(key: string): boolean {
 }
 
 /**
- * Whether a variable's name or value suggests a secret. @param siblings the env files' other variables, whose secrets a
- * shell may have expanded into `value`
+ * Whether a variable's name or value suggests a secret.
+ * @param siblings the env files' other variables, whose secrets a shell may have expanded into `value`
  */
 export function looksSecret(key: string, value: string, siblings: Readonly<Record<string, string>>): boolean {
   return (
