@@ -1,6 +1,7 @@
 /** Reads a node's architecture and its Consul and Nomad agents over SSH. The script writes nothing. */
 import { z } from "zod";
 import { ROLLOUT_STATE } from "../../constructs/cluster/paths";
+import { loadShellScript } from "../../constructs/shell-script";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
 import { REGISTRY_CREDENTIALS_FILE } from "../../environments/schema/defaults";
@@ -56,26 +57,6 @@ export interface NodeFacts {
 const TOKENS = { consul: "CONSUL_HTTP_TOKEN", nomad: "NOMAD_TOKEN" } as const;
 const ARCHITECTURES: Readonly<Record<string, NodeFacts["architecture"]>> = { x86_64: "amd64", aarch64: "arm64" };
 
-/**
- * `agent NAME HEADER TOKEN PATH URL...` prints /v1/agent/self and PATH of the first URL that answers, as `key status base64`.
- * The token reaches curl on standard input, since every user can see arguments.
- * Certificates are not verified, as their CA is not known yet: each URL is the node itself or a tailnet address.
- */
-const AGENT = String.raw`
-get() {
-  out=$(printf 'header = "%s: %s"\n' "$header" "$token" | curl -q -sk -K - --noproxy '*' --connect-timeout 2 -m 10 -w '\n%{http_code}' "$2") || return 1
-  status=$(printf '%s\n' "$out" | tail -n 1)
-  # A TLS port answers a plain request with 400.
-  [ "$status" != 400 ] || return 1
-  echo "$1 $status $(printf '%s\n' "$out" | sed '$d' | base64 | tr -d '\n')"
-}
-agent() {
-  name=$1 header=$2 token=$3 path=$4; shift 4
-  for url; do
-    if get "$name-self" "$url/v1/agent/self"; then get "$name-cluster" "$url$path"; return 0; fi
-  done
-}`;
-
 function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: readonly string[]): string {
   const token = variables[TOKENS[name]]?.trim() ?? "";
   if (/[^\x21-\x7e]|["\\]/.test(token))
@@ -85,7 +66,7 @@ function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: reado
     name === "consul"
       ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
       : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
-  // A request to the node's own agent, which is tried on loopback first, never leaves the node.
+  // Plain HTTP is allowed for the node's own agent, which is tried on loopback first: that request never leaves the node.
   const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBoolean(variables, "CONSUL_HTTP_SSL");
   const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
@@ -96,7 +77,7 @@ function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: reado
  * standard input.
  */
 const script = (...lines: readonly string[]): string =>
-  `${AGENT}\nmain() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
+  `${loadShellScript("scripts/systems/query-agent.sh")}main() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
 
 /**
  * Returns a script that reports a node's system, memory, agents and registry credentials.

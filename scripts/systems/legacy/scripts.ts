@@ -2,6 +2,7 @@
  * Shell scripts for the legacy host. They print lines of space-separated fields; values that may contain spaces are
  * base64-encoded.
  */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
 import { PROCESS_FUNCTIONS } from "./processes";
@@ -26,26 +27,7 @@ export function inspectScript(
 ): string {
   return [
     PROCESS_FUNCTIONS,
-    `running() {
-  pid=$(pid_in "$2"); [ -n "$pid" ] || return 0
-  args=$(args_of "$pid") || return 0
-  echo "running $1 $pid $(field "$args")"
-  environment_of "$pid" 2>/dev/null | grep -aE '^(${variables.join("|")})=.' | while IFS= read -r line; do
-    echo "variable $1 \${line%%=*} $(field "\${line#*=}")"
-  done
-}
-others() {
-  matching "$2" | while read -r pid args; do
-    if ! directory=$(directory_of "$pid" 2>/dev/null); then
-      if in_container "$pid" 2>/dev/null || ! args_of "$pid" >/dev/null; then continue; fi
-    fi
-    echo "match $1 $pid $(field "$args") $(field "$directory")"
-  done
-}
-list_parents
-# As the system spells it: without links, and with the same escapes as the directories above.
-echo "checkout $(field "$(directory_of $$ 2>/dev/null)")"
-df -Pk . | awk 'NR == 2 { print "free " $4 }'`,
+    loadShellScript("scripts/systems/legacy/inspect-host.sh", { VARIABLE_NAMES: variables.join("|") }).trimEnd(),
     ...writers.flatMap(({ name, pidFile, program }) => [
       `running ${name} ${quoted(pidFile)}`,
       `others ${name} ${quoted(program)}`,
@@ -130,11 +112,11 @@ file=${quoted(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
 args=$(args_of "$pid") || exit 0
 case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
-# Waits until the process is gone, or another has its pid.
+# Waits until the process has exited, or its PID has been reused.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
 ${command === undefined ? 'kill -TERM "$pid"' : `${loginCommand(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`}
 gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") is still running after SIGKILL" >&2; exit 4; }; }
-# Another process may have this pid soon.
+# Remove the PID file, because another process may soon reuse the PID.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
 }
 
