@@ -4,6 +4,7 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
+import { loadShellScript } from "../../../../constructs/shell-script";
 import { parseS3Repository } from "../../../../contracts/s3-repository";
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
@@ -98,7 +99,7 @@ export async function checkBucket(
       return `send ${method} ${quoted(signed.url.href)}${upload}`;
     }),
   );
-  const lines = await onNode(`${SEND}\n${requests.join(" && ")} || true\n`);
+  const lines = await onNode(`${SEND}${requests.join(" && ")} || true\n`);
   const responses = lines.map((line) => line.split("\t"));
   if (responses.filter(([, status]) => /^2\d\d$/.test(status)).length === requests.length)
     return pass(`${bucket} at ${endpoint} exists and is writable`);
@@ -123,11 +124,4 @@ export async function checkBucket(
 }
 
 /** Defines the shell function `send`, which prints a request's method, status, and S3 error code or curl error. */
-const SEND = String.raw`send() { # METHOD URL [CURL OPTION...]
-  method=$1 url=$2
-  shift 2
-  response=$(printf 'url = "%s"\n' "$url" | curl -q --silent --show-error --globoff --max-time 15 --request "$method" --write-out '\n%{http_code}\n' --config - "$@" 2>&1)
-  status=$(printf '%s\n' "$response" | grep -x '[0-9][0-9][0-9]' | tail -n 1)
-  printf '%s\t%s\t%s\n' "$method" "$status" "$(printf '%s\n' "$response" | sed -n 's/.*<Code>\([A-Za-z]*\)<.*/\1/p; s/^curl: //p' | head -n 1)"
-  case $status in 2??) ;; *) return 1 ;; esac
-}`;
+const SEND = loadShellScript("scripts/health/doctor/checks/backup-bucket.sh");
