@@ -142,7 +142,7 @@ const COPIED = [
 const SPREAD_LOOK = Duration.seconds(5);
 /** How long to wait before rebalancing, because a node that has just returned may fail again. */
 const SETTLED = Duration.seconds(15);
-/** Maximum backoff between rebalancing attempts. If the other node has no capacity, repeating them gains nothing. */
+/** Period in which a job's rebalancing attempts are limited. If the other node is full, more attempts gain nothing. */
 const SPREAD_PAUSE = Duration.hours(1);
 
 /**
