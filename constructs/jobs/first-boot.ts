@@ -3,6 +3,7 @@
  * permitted.
  */
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
+import { loadShellScript } from "../shell-script";
 
 /**
  * Shell condition that the first-boot permit exists and has not expired. It expires so that an unused permit cannot
@@ -17,26 +18,12 @@ function refuse(program: string, volume: string): string {
   exit 78`;
 }
 
-/**
- * The volume guard for Postgres, which needs bash and root. initdb writes PG_VERSION first, so the image's entrypoint
- * would mistake an interrupted initdb for a database. The guard therefore runs initdb in a staging directory, and
- * renames that when it is complete. The two appended configuration lines are the image's defaults.
- */
-export const POSTGRES_VOLUME_GUARD = `permit="$(dirname "$PGDATA")/${FIRST_BOOT_PERMIT}"
-if [ ! -s "$PGDATA/PG_VERSION" ] && ${PERMITTED}; then
-  staging="$PGDATA.first-boot"
-  rm -rf "$staging"
-  install -d -o postgres -m 0700 "$staging"
-  gosu postgres bash -c 'initdb --username=postgres --auth=trust --pwfile=<(printf "%s\\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
-  echo "host all all all scram-sha-256" >>"$staging/pg_hba.conf"
-  echo "listen_addresses = '*'" >>"$staging/postgresql.conf"
-  sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
-  mv -T "$staging" "$PGDATA"
-fi
-if [ ! -s "$PGDATA/PG_VERSION" ] && [ "$GVFX_INITIALIZE" != yes ]; then
-  ${refuse("postgres", "$PGDATA")}
-fi
-rm -f "$permit"`;
+/** The volume guard for Postgres, which needs bash and root. It runs initdb atomically if a first boot is permitted. */
+export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot-postgres.sh", {
+  FIRST_BOOT_PERMIT,
+  PERMITTED,
+  REFUSE_TO_START: refuse("postgres", "$PGDATA"),
+}).trimEnd();
 
 /**
  * The volume guard for MinIO, in POSIX sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted

@@ -9,6 +9,7 @@ import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
+import { loadShellScript } from "../shell-script";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { OBJECTSTORE_VOLUME_GUARD } from "./first-boot";
 import { secretAccess } from "./secret-syntax";
@@ -167,27 +168,9 @@ exec ${OBJECT_SERVER} server /data
 `;
 
 /** The poststart script that creates or updates MinIO's buckets, users and policies. */
-export const BUCKETS = `#!/bin/sh
-set -eu
-tries=0
-until printf '%s\\n%s\\n' "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" | mc --quiet alias set gvfx "$MINIO_URL" >/dev/null 2>&1; do
-  tries=$((tries + 1))
-  [ "$tries" -lt 60 ] || { echo "buckets: MinIO at $MINIO_URL was unreachable or rejected the root credentials for 60 s" >&2; exit 1; }
-  sleep 1
-done
-for bucket in ${Object.values(CONVEX_BUCKETS).join(" ")}; do
-  mc --quiet mb --ignore-existing "gvfx/$bucket"
-  mc --quiet version enable "gvfx/$bucket" >/dev/null
-  mc --quiet ilm rule import "gvfx/$bucket" </local/lifecycle.json >/dev/null
-done
-mc --quiet mb --ignore-existing gvfx/${MARKER_BUCKET}
-user() { # POLICY KEY SECRET
-  printf '%s\\n%s\\n' "$2" "$3" | mc --quiet admin user add gvfx >/dev/null
-  mc --quiet admin policy create gvfx "$1" "/local/$1-policy.json" >/dev/null
-  # Attaching what is attached already is an error to mc.
-  said=$(mc --quiet admin policy attach gvfx "$1" --user "$2" 2>&1) && return 0
-  case $(mc --quiet admin policy entities gvfx --user "$2") in *"$1"*) ;; *) echo "buckets: the policy $1 cannot be attached: $said" >&2; exit 1 ;; esac
-}
-user convex "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY"
-user backup "$BACKUP_STORE_KEY_ID" "$BACKUP_STORE_SECRET"
-`;
+export const BUCKETS = loadShellScript("constructs/jobs/objectstore-buckets.sh", {
+  CONVEX_BUCKETS: Object.values(CONVEX_BUCKETS).join(" "),
+  MARKER_BUCKET,
+  // The deployed script contains this comment. Removing or rewording it would restart the object store.
+  DEPLOYED_COMMENT: "# Attaching what is attached already is an error to mc.",
+});

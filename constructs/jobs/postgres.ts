@@ -6,6 +6,7 @@ import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
+import { loadShellScript } from "../shell-script";
 import { POSTGRES_VOLUME_GUARD } from "./first-boot";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { secretAccess, secretSyntax } from "./secret-syntax";
@@ -160,7 +161,9 @@ host replication ${BACKUP_ROLE} all scram-sha-256
 `;
 
 /**
- * Returns Postgres' entrypoint script.
+ * Returns Postgres' entrypoint script. It refuses an empty volume except on the first boot, because the wrong disk
+ * would otherwise become an empty database. It also sets the superuser's password on every start, so that a rotation
+ * takes effect. Any change to this text, including its comment, restarts Postgres at the next deploy.
  * @param store name of the secret store, for messages
  */
 const startScript = (store: string): string => `#!/bin/bash
@@ -190,27 +193,11 @@ SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN
   WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
 
 /** The poststart script that creates the roles and databases, and sets the roles' passwords to the stored ones. */
-export const ROLES = `#!/bin/bash
-set -euo pipefail
-export PGPASSWORD="$POSTGRES_PASSWORD"
-for _ in $(seq 1 60); do psql -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-psql -q -v ON_ERROR_STOP=1 <<'SQL'
-\\set convex_password \`printf %s "$CONVEX_DB_PASSWORD"\`
-\\set app_password \`printf %s "$APP_DB_PASSWORD"\`
-\\set backup_password \`printf %s "$BACKUP_DB_PASSWORD"\`
-\\set convex_database \`printf %s "$CONVEX_DATABASE"\`
-SELECT 'CREATE ROLE ${CONVEX_ROLE} LOGIN' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '${CONVEX_ROLE}') \\gexec
-SELECT 'CREATE ROLE ${APP_ROLE} LOGIN' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '${APP_ROLE}') \\gexec
-SELECT 'CREATE ROLE ${BACKUP_ROLE} LOGIN REPLICATION' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '${BACKUP_ROLE}') \\gexec
-ALTER ROLE ${CONVEX_ROLE} PASSWORD :'convex_password';
-ALTER ROLE ${APP_ROLE} PASSWORD :'app_password';
-ALTER ROLE ${BACKUP_ROLE} LOGIN REPLICATION NOSUPERUSER NOCREATEDB NOCREATEROLE PASSWORD :'backup_password';
-SELECT format('CREATE DATABASE %I OWNER ${CONVEX_ROLE}', :'convex_database') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'convex_database') \\gexec
-SELECT 'CREATE DATABASE ${APP_DATABASE} OWNER ${APP_ROLE}' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '${APP_DATABASE}') \\gexec
--- A receiver drops the label of its previous stream, but cannot know those of a backup volume that was replaced.
-SELECT count(pg_drop_replication_slot(slot_name)) AS dropped FROM (SELECT slot_name FROM pg_replication_slots
-  WHERE starts_with(slot_name, '${STREAM_SLOT_PREFIX}') ORDER BY slot_name DESC OFFSET 1) AS orphans \\gset
-\\connect ${APP_DATABASE}
-${SERIALIZE_DDL}
-SQL
-`;
+export const ROLES = loadShellScript("constructs/jobs/postgres-roles.sh", {
+  CONVEX_ROLE,
+  APP_ROLE,
+  BACKUP_ROLE,
+  APP_DATABASE,
+  STREAM_SLOT_PREFIX,
+  SERIALIZE_DDL,
+});

@@ -1,0 +1,121 @@
+# shellcheck shell=sh
+# The backup job's main task, which runs in the restic image after backup-prelude.sh, backup-repository.sh and
+# backup-snapshots.sh. It stores the streams, writes the plan that the database and collect tasks wait for, stores a
+# base backup if one is due, and then maintains the repositories.
+# shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
+
+set +e
+
+# warn FILE WHAT: records a warning for the report task in $steps/FILE, with the last line of $errors.
+# shellcheck disable=SC2317 # Called by the other fragments.
+warn() {
+  cat "$errors" >&2
+  printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
+}
+
+# new_step [COUNT]: sets the deadline to COUNT step timeouts from now (default 1).
+new_step() { deadline=$(($(date +%s) + ${1:-1} * STEP_SECONDS)); }
+
+# in_time REASON: pauses one iteration of a polling loop, or fails with REASON once the deadline has passed.
+in_time() { [ "$(date +%s)" -lt "$deadline" ] || fail "$1"; sleep 0.2; }
+
+# plan base|stream STREAM: atomically writes the plan for the database and collect tasks.
+plan() { printf 'backup=%s\nreserveMib=%s\nstream=%s\n' "$1" "$RESERVE_MIB" "$2" >"$steps/plan.new" && mv "$steps/plan.new" "$steps/plan"; }
+
+# planned KEY: prints a value from the plan.
+planned() { sed -n "s/^$1=//p" "$steps/plan"; }
+
+local=$RESTIC_REPOSITORY
+damaged=$BACKUP_MOUNT/damaged
+with_cache=--cache-dir=$BACKUP_MOUNT/cache
+cache=$with_cache
+export AWS_ACCESS_KEY_ID="${BACKUP_S3_KEY_ID:-}" AWS_SECRET_ACCESS_KEY="${BACKUP_S3_SECRET_KEY:-}" \
+  AWS_DEFAULT_REGION="${S3_REGION:-}"
+least_reserve=$RESERVE_MIB
+[ "$NODE" != "$DATA_NODE" ] || RESERVE_MIB=$DATA_NODE_RESERVE_MIB
+short=no
+if ! { room "$BACKUP_MOUNT" && room "$data"; } 2>/dev/null; then
+  short=yes
+  cache=--no-cache
+  rm -f "$BACKUP_MOUNT/ballast"
+fi
+rm -f "$steps/failed"
+echo "$NODE" >"$steps/node"
+
+# Only one run at a time holds this flock, which the kernel releases if the run is killed. While this run holds it
+# (alone=yes), any restic lock on the local repository is stale.
+new_step
+alone=no
+if command -v flock >/dev/null; then
+  run "the backup volume cannot be written" touch "$BACKUP_MOUNT/running"
+  exec 9>"$BACKUP_MOUNT/running"
+  flock -n 9 || echo "restic: waiting for another run of this job"
+  until flock -n 9; do in_time "another run of this job holds the repository, and has not ended within $STEP_SECONDS s"; done
+  alone=yes
+fi
+[ -e "$steps/began" ] || date +%s >"$steps/began"
+began=$(cat "$steps/began")
+# Use a copy of the key, because Nomad may render a rotated key into the original file during the run.
+run_key=$RESTIC_PASSWORD_FILE.$$
+trap 'rm -f "$run_key" "$run_key.former"' EXIT
+run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
+export RESTIC_PASSWORD_FILE="$run_key"
+
+# Open the repository, creating it if it is missing. The report task compares its ID with the previous run's.
+new_step
+if [ ! -e "$local/config" ]; then
+  echo "restic: there is no repository on this volume yet; creating an empty one"
+  run "a repository cannot be created on the backup volume" create_local
+  : >"$steps/new-repository"
+fi
+run "the repository on the backup volume does not open with the current key (ops/backup)" \
+  open_repository "$steps/config"
+field id "$steps/config" | grep . >"$steps/repository" || fail "the repository on the backup volume has no id"
+[ ! -e "$BACKUP_MOUNT/accept-repository" ] || : >"$steps/accepted"
+run "the repository on the backup volume cannot be listed" list "$steps/local"
+[ "$short" = no ] || free_space
+cache=$with_cache
+
+# Store the streams, and decide whether this run needs a base backup.
+if [ ! -e "$steps/plan" ]; then
+  until [ -e "$steps/cluster" ]; do in_time "no cluster snapshots after $STEP_SECONDS s: see the log of the task collect"; done
+  retire_streams
+  current=$(current_stream)
+  if healthy "$current" && ! base_is_due "$current" && store_stream "$current"; then
+    echo "$current" >"$steps/stream"
+    cp "$steps/stream-summary" "$steps/stored"
+    plan stream "$current"
+  else
+    [ -z "$current" ] || store_rest "$current"
+    # Copy to S3 and apply retention now. If the data node is down or the disk is full, the base backup fails and
+    # Nomad stops this task, but both must still happen.
+    [ ! -s "$steps/local" ] || maintain no
+    current=$(current_stream)
+    healthy "$current" || current=
+    touch -d "@$(($(date +%s) - 120))" "$steps/before-base"
+    plan base "$current"
+  fi
+fi
+
+# Wait for the base backup, store it, and link it to the stream.
+if [ ! -e "$steps/stored" ]; then
+  # Allow one step timeout each for copying Postgres, verifying the copy, and copying the objects.
+  new_step 3
+  until [ -e "$steps/collected" ]; do
+    # If another task ran out of disk space, free some before Nomad restarts that task.
+    if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; free_space; fi
+    in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
+  done
+  new_step
+  [ -e "$steps/base-summary" ] || store_base "$(planned stream)"
+  cache_manifest
+  [ ! -e "$steps/linked" ] || adopt_base "$(planned stream)"
+  [ -e "$steps/stream" ] || fact startedAt >"$steps/point"
+  cp "$steps/base-summary" "$steps/stored"
+  rm -f "$BACKUP_MOUNT/base-due"
+fi
+rm -f "$BACKUP_MOUNT/accept-repository"
+
+maintain yes
+keep_ballast
+exit 0
