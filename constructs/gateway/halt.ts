@@ -39,7 +39,7 @@ export function haltRules(switchesMap: string): string[] {
     refuse("this request could open a position. Fix: gvfx trading resume", "!safe_method opens_position"),
     refuse("a write needs a path without encoded characters or dots.", "!safe_method !plain_path"),
     refuse("a write needs a valid Host header.", "!safe_method odd_host"),
-    `  # A dashboard that was opened before the halt saves the kill switch as off.`,
+    `  # A page loaded before the halt would save the kill switch as off.`,
     `  acl saves_config path -i -m reg ${AGENT_CONFIG_PATH.replaceAll("/", "/+")}/*$`,
     `  http-request wait-for-body time 5s if halted !safe_method saves_config`,
     `  acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'`,

@@ -87,7 +87,7 @@ function globalSection(): string {
   log stdout format raw local0 info
   maxconn 4096
   stats socket ipv4@127.0.0.1:${ADMIN_SOCKET_PORT} level admin
-  # A stopping gateway drains as long as the longest call lasts.
+  # A stopping gateway drains for at most the duration of the longest request.
   hard-stop-after ${LONGEST_CALL}`;
 }
 
@@ -95,14 +95,14 @@ function resolversSection(): string {
   return `resolvers consul
   nameserver node "\${GVFX_DNS}:53"
   accepted_payload_size 8192
-  # Asked every second, held for one: a new allocation is used within two seconds, and
-  # with it replacing backends failed 0 of 6,690 requests (measured).
+  # Resolve every second and cache for one, so a new allocation is used within two seconds.
+  # Measured: 0 of 6,690 requests failed while backends were replaced.
   timeout resolve 1s
   timeout retry 1s
   hold valid 1s
   hold obsolete 0s
-  # Consul stalled for 60 s: 5,704 of 13,546 requests failed with the default holds, none of
-  # 13,170 with these (measured). Health checks still take dead servers out.
+  # Keep the last records while Consul is unavailable. Health checks still remove dead servers.
+  # Measured during a 60 s Consul stall: 5,704 of 13,546 requests failed with the defaults, 0 of 13,170 with these.
   hold timeout 24h
   hold refused 24h
   hold other 24h`;
@@ -115,10 +115,10 @@ function defaultsSection(): string {
   option httplog
   option dontlognull
   option forwardfor
-  # A refused connection goes to another allocation at once, not to the same one after a second.
+  # Retry a refused connection on another allocation immediately, instead of on the same one after a second.
   option redispatch 1
-  # A call in flight is a connection, and nothing else is: an allocation that drains waits until it has
-  # none left. Kept alive, an idle connection would hold it until the ceiling of its drain.
+  # Close server connections after each response. A draining allocation waits until it has no connections,
+  # so an idle keep-alive connection would hold it until its kill timeout.
   option http-server-close
   http-reuse never
   timeout connect 2s
@@ -126,14 +126,13 @@ function defaultsSection(): string {
   timeout http-request 10s
   timeout http-keep-alive 30s
   timeout queue 5s
-  # Ordinary calls; long ones are named in each backend.
+  # The default for ordinary requests. Each backend overrides it for its long routes.
   timeout server ${ORDINARY_TIMEOUT}
   timeout tunnel 1h
   retries 3
-  # A refused connection carried no request and is tried elsewhere for any method. The others
-  # may repeat a request, which each frontend switches off for all but safe methods. A read that
-  # one copy fails is asked of another: a version that fails half of its requests is half an
-  # outage for reads otherwise (27 of 100 failed in the lab while it rolled out, 1 of 100 with it).
+  # A refused connection carried no request, so it is retried for any method. The other conditions can repeat
+  # a request, so each frontend disables them for unsafe methods. Retrying reads on another replica masks a version
+  # that fails half of its requests. Measured in a lab rollout: 27 of 100 reads failed without retries, 1 with them.
   retry-on conn-failure empty-response response-timeout 500 502 503 504
   default-server check inter 1s fall 2 rise 1 resolvers consul resolve-prefer ipv4 init-addr none`;
 }
@@ -143,20 +142,20 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
     `frontend ${service}`,
     `  bind :${listen}`,
     `  monitor-uri ${GATEWAY_HEALTH_PATH}`,
-    `  # Orders are placed by API calls: a replayed one trades twice.`,
+    `  # Never retry a write: a replayed order would trade twice.`,
     `  acl safe_method method ${SAFE_METHODS.join(" ")}`,
     `  http-request disable-l7-retry unless safe_method`,
     ...originRules(env),
     // The legacy frontend calls its API directly, so the halt rules must also apply to the frontend's port.
     ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP)),
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
-    `  # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.`,
+    `  # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.`,
     `  acl names_side req.hdr(${SIDE_HEADER}) -m str nomad legacy`,
     `  http-request set-var(txn.traffic) req.hdr(${SIDE_HEADER}) if names_side safe_method`,
   ];
   if (service === "api")
     lines.push(
-      `  # So may a backfill, which touches no order.`,
+      `  # A backfill may also select its side, because it does not affect orders.`,
       `  http-request set-var(txn.traffic) req.hdr(${SIDE_HEADER}) if names_side { method POST } { path ${BACKFILL_PATH} }`,
     );
   if (service === "rl-service")
@@ -211,7 +210,7 @@ function nomadBackend(env: Environment, { service, healthPath, count }: Upstream
     `backend ${service}_nomad`,
     `  balance leastconn`,
     `  option httpchk`,
-    `  # HTTP/1.1 with a host, as callers come: without one, a service that reads its URL answers 500 (seen in the lab).`,
+    `  # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.`,
     `  http-check send meth GET uri ${healthPath} ver HTTP/1.1 hdr Host ${serviceName(service)}.service.${env.consul.domain}`,
     ...longRoutes(service),
     answeredBy("nomad"),
