@@ -163,7 +163,7 @@ export class Tailnet extends Construct {
     TerraformStack.of(this).addOverride("check.tailnet-rules-after-tagging.assert", lapsingRulesWarning(environment));
 
     // Stores the policy from before the first deploy in the state, so that the operator can restore it.
-    const found = new TerraformData(this, "policy-as-found", {
+    const originalPolicy = new TerraformData(this, "policy-as-found", {
       input: { hujson: live.hujson },
       lifecycle: { ignoreChanges: ["input"] },
     });
@@ -174,7 +174,7 @@ export class Tailnet extends Construct {
       overwriteExistingContent: true,
       // A reset would restore Tailscale's allow-all policy.
       resetAclOnDestroy: false,
-      dependsOn: [found],
+      dependsOn: [originalPolicy],
       lifecycle: { precondition: policyPreconditions(environment) },
     });
   }
