@@ -4,6 +4,7 @@
  */
 import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
+import { loadShellScript } from "../shell-script";
 import { INSTALL_PROGRAMS } from "./apply/install";
 import { PROGRAM_CACHE, PROGRAMS } from "./paths";
 
@@ -43,7 +44,7 @@ export function cloudInit(boot: FirstBoot): string {
   return `#cloud-config
 hostname: ${text(boot.hostname)}
 preserve_hostname: false
-# The host key is known before the machine exists, so the first connection is checked as well.
+# The host key is generated in advance, so that even the first SSH connection is verified.
 ssh_deletekeys: true
 ssh_keys:
   ed25519_private: ${boot.hostPrivateKeyJson}
@@ -70,7 +71,7 @@ write_files:
   - path: ${FIRST_BOOT}
     permissions: "0700"
     content: ${text(firstBootScript(boot))}
-# Downloads fail at times. After the last try, or an hour, the key is worth nothing, and the next deploy makes another machine.
+# Retry, because downloads can fail. After the last attempt, or an hour, the auth key is unusable, and the next deploy replaces the machine.
 runcmd:
   - [sh, -c, "for try in $(seq 20); do ${FIRST_BOOT} && break; sleep 30; done; rm -f ${AUTH_KEY_FILE}"]
 `;
@@ -83,42 +84,18 @@ function sshd(port: number): string {
 function firstBootScript({ hostname, sshPort, versions, controlServer }: FirstBoot): string {
   const program = (name: "nomad" | "consul") =>
     `program_ready ${name} ${[versions[name].version, versions[name].url, versions[name].sha256].map(quoted).join(" ")}\nprogram_place ${name}`;
-  return `#!/bin/sh
-set -eu
-umask 077
-node=${quoted(hostname)}
-programs=${PROGRAMS}
-cache=${PROGRAM_CACHE}
-say() { printf '%s: %s\\n' "$node" "$*"; }
-fail() { printf '%s: ERROR: %s\\n' "$node" "$*" >&2; exit 1; }
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-
-# Vultr's firewall admits Tailscale alone; the machine's own says the same, should the other ever be taken off.
-ufw --force reset >/dev/null
-ufw default deny incoming
-ufw allow in on tailscale0
-ufw allow ${TAILSCALE_PORT}/udp
-ufw --force enable
-# Image builders like to let SSH listen by socket, on a port of its own.
-systemctl disable --now ssh.socket 2>/dev/null || true
-systemctl restart ssh || systemctl restart sshd
-
-. /etc/os-release
-base="https://pkgs.tailscale.com/stable/$ID/$VERSION_CODENAME"
-curl -fsSL --retry 5 "$base.noarmor.gpg" -o /usr/share/keyrings/tailscale-archive-keyring.gpg
-curl -fsSL --retry 5 "$base.tailscale-keyring.list" -o /etc/apt/sources.list.d/tailscale.list
-chmod 0644 /usr/share/keyrings/tailscale-archive-keyring.gpg /etc/apt/sources.list.d/tailscale.list
-apt-get update
-DEBIAN_FRONTEND=noninteractive apt-get install -y tailscale=${quoted(versions.tailscale)}
-# Security updates go on by themselves; the tailnet under a voter is upgraded on purpose.
-apt-mark hold tailscale
-# Whoever has joined has no use for the key: it is good once.
-tailscale status >/dev/null 2>&1 || tailscale up --auth-key=file:${AUTH_KEY_FILE} --hostname="$(cat ${NAME_FILE})"${controlServer ? ` --login-server=${quoted(controlServer)}` : ""}
-rm -f ${AUTH_KEY_FILE}
-say "joined the tailnet; SSH answers there on port ${sshPort}"
-${INSTALL_PROGRAMS}
-${program("consul")}
-${program("nomad")}
-`;
+  return loadShellScript("constructs/cluster/first-boot.sh", {
+    HOSTNAME: quoted(hostname),
+    PROGRAMS,
+    PROGRAM_CACHE,
+    TAILSCALE_PORT,
+    TAILSCALE_VERSION: quoted(versions.tailscale),
+    AUTH_KEY_FILE,
+    NAME_FILE,
+    LOGIN_SERVER_FLAG: controlServer ? ` --login-server=${quoted(controlServer)}` : "",
+    SSH_PORT: sshPort,
+    INSTALL_PROGRAMS,
+    INSTALL_CONSUL: program("consul"),
+    INSTALL_NOMAD: program("nomad"),
+  });
 }

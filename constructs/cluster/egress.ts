@@ -6,6 +6,7 @@
 import { EGRESS_NETWORK } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
+import { loadShellScript } from "../shell-script";
 import { EGRESS_FAILOVER } from "./egress-failover";
 import { EGRESS_ROUTING, encodeDnsSuffix } from "./egress-routing";
 import type { ClusterNode } from "./node";
@@ -81,30 +82,14 @@ function clientProgram(
   node: ClusterNode,
   consulDomain: string,
 ): string {
-  return `#!/bin/sh
-# Routes the Docker network ${EGRESS_NETWORK} through the first healthy exit node.
-set -fu
-network=${quoted(EGRESS_NETWORK)}
-address=${quoted(node.address)}
-consul_suffix=${quoted(encodeDnsSuffix(consulDomain))}
-exits=${quoted(exits.join(" "))}
-known=${quoted(addresses.join(" "))}
-urls=${quoted(askedAt.join(" "))}
-hosts=${quoted(askedAt.map((url) => new URL(url).hostname).join(" "))}
-${EGRESS_ROUTING}${EGRESS_FAILOVER}
-case $* in
-  prepare)
-    ensure_routing || exit
-    docker network inspect "$network" >/dev/null 2>&1 ||
-      docker network create --opt "com.docker.network.bridge.name=$network" "$network" >/dev/null
-    ;;
-  remove)
-    use_no_exit
-    remove_routing 2>/dev/null
-    # It goes once nothing is in it.
-    docker network rm "$network" >/dev/null 2>&1 || true
-    ;;
-  *) monitor_exits ;;
-esac
-`;
+  return loadShellScript("constructs/cluster/egress-client.sh", {
+    NETWORK: quoted(EGRESS_NETWORK),
+    ADDRESS: quoted(node.address),
+    CONSUL_SUFFIX: quoted(encodeDnsSuffix(consulDomain)),
+    EXITS: quoted(exits.join(" ")),
+    KNOWN_ADDRESSES: quoted(addresses.join(" ")),
+    URLS: quoted(askedAt.join(" ")),
+    HOSTS: quoted(askedAt.map((url) => new URL(url).hostname).join(" ")),
+    FUNCTIONS: EGRESS_ROUTING + EGRESS_FAILOVER,
+  });
 }

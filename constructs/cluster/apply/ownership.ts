@@ -3,6 +3,7 @@
  * doctor.
  */
 import { hasExistingConsul, type Environment } from "../../../environments/schema";
+import { loadShellScript } from "../../shell-script";
 import { consulPaths, nomadPaths, ROLLOUT_STATE } from "../paths";
 
 /**
@@ -53,55 +54,7 @@ export function ownershipSettings(
  * Defines the read-only shell function `foreign_agents`, which prints one line for each Nomad or Consul process, unit
  * or file that the platform did not create. It requires root, and fails if it cannot list processes.
  */
-export const FOREIGN_AGENTS = String.raw`
-# Releases without the mark left a fingerprint or, when interrupted, at least the Consul unit, which they wrote first.
-is_ours() {
-  [ -e "$state/owner" ] || [ -e "$state/nomad" ] || [ -e "$state/consul" ] || grep -qsF -- "$own_argument" "$consul_unit"
-}
-
-# One agent of a marked node may still be the operator's: an existing Consul, or Nomad after a rollback.
-owns() { # PROGRAM
-  is_ours && [ ! -e "$state/foreign-$1" ]
-}
-
-# An agent in a container with its own network is not in our way.
-agent_pids() { # PROGRAM [ARGUMENT that excludes an agent]
-  printf '%s\n' "$processes" | awk -v program="$1" -v excluded="$2" -v network="$(ps -o netns= -p $$)" '
-    $1 + 0 == network + 0 && $3 ~ "(^|/)" program "[^/]*$" && $4 == "agent" && (excluded == "" || !index($0, excluded)) { print $2 }'
-}
-
-# Arguments are not printed, since they may hold keys.
-running_agents() { # PROGRAM
-  agent_pids "$1" '' | sed "s/.*/a running $1 agent (pid &)/"
-}
-
-# The pid of the Nomad agent that is still to be adopted; nothing when there is none.
-former_agent() {
-  [ "$adopt" = yes ] || return 0
-  processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
-  agent_pids nomad "$own_nomad_argument"
-}
-
-foreign_agent() { # PROGRAM PATHS
-  if ! owns "$1"; then
-    running_agents "$1"
-    systemctl show --property FragmentPath --value "$1.service" 2>/dev/null | grep . || true
-    printf '%s\n' "$2" | while IFS= read -r path; do
-      [ ! -e "$path" ] || printf '%s\n' "$path"
-    done
-  elif [ "$(systemctl show --property MainPID --value "$1.service")" = 0 ]; then
-    # Our unit is stopped, so an agent was started by hand. Listed again: a unit that crashed just now is no finding.
-    processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
-    running_agents "$1"
-  fi
-}
-
-foreign_agents() {
-  processes=$(ps -e -ww -o netns= -o pid= -o args=) || return 1
-  [ -n "$(former_agent)" ] || foreign_agent nomad "$nomad_paths" || return 1
-  [ "$existing_consul" = yes ] || foreign_agent consul "$consul_paths"
-}
-`;
+export const FOREIGN_AGENTS = loadShellScript("constructs/cluster/apply/ownership.sh");
 
 /**
  * Shell fragment that exits with an error if the node has a Nomad or Consul installation that the platform did not

@@ -6,6 +6,7 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
+import { loadShellScript } from "../../shell-script";
 import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "../adopt/survey";
 import { WATCHDOG_UNIT } from "../adopt/switch";
 import { TAKEOVER } from "../adopt/takeover";
@@ -174,25 +175,7 @@ export function applySettings(
 }
 
 /** Shell fragment that defines `say` and `fail`, and re-executes the script as root. Requires `$node`. */
-export const AS_ROOT = String.raw`
-# What is unpacked here is keys.
-umask 077
-export LC_ALL=C
-PATH=$PATH:/usr/sbin:/sbin
-
-# A closed terminal must not end the script.
-say() { printf '%s: %s\n' "$node" "$*" || true; }
-fail_hint=
-fail() {
-  printf '%s: ERROR: %s%s\n' "$node" "$*" "$fail_hint" >&2
-  exit 1
-}
-
-if [ "$(id -u)" -ne 0 ]; then
-  sudo -n true 2>/dev/null || fail "$(id -un) may not use sudo without a password, so nothing was changed: the agents are services of the system. On the node, as root: echo '$(id -un) ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx. Then deploy foundation again"
-  exec sudo -n /bin/sh "$0"
-fi
-`;
+export const AS_ROOT = loadShellScript("constructs/cluster/apply/as-root.sh");
 
 const WORKSPACE = String.raw`
 work=$(mktemp -d)

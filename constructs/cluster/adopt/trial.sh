@@ -1,0 +1,41 @@
+# shellcheck shell=sh
+# Part of the apply script, run on a node as root: tests the merged Nomad configuration with an isolated agent.
+# shellcheck disable=SC2154 # The script that includes this fragment sets the variables.
+
+reject_config() {
+  fail "Nomad $nomad_version rejects the merged configuration, so the agent was not changed: $1. Fix: correct the original file, restart the agent and deploy again"
+}
+
+start_trial() {
+  mkdir "$work/trial"
+  for file in "$adopted_config"/* "$work/agent.json"; do
+    [ ! -e "$file" ] || rewrite_config "$file" @@ISOLATION@@ >"$work/trial/$(basename "$file")"
+  done
+  cat >"$work/trial/isolation.hcl" <<END
+data_dir = "$nomad_data"
+addresses { http = "0.0.0.0", rpc = "0.0.0.0", serf = "0.0.0.0" }
+tls { ca_file = "$(staged "$ca_file")", cert_file = "$(staged "$nomad_certificate")", key_file = "$(staged "$nomad_key")" }
+END
+  : >"$work/trial.log"
+  timeout "$answer_wait" unshare --net --mount sh -ec 'mount -t tmpfs tmpfs "$1"; mount -t tmpfs tmpfs /run; exec "$2" agent -config="$3"' \
+    sh "$nomad_data" "$checker" "$work/trial" </dev/null >"$work/trial.log" 2>&1 &
+  trial=$!
+}
+
+check_merged_config() {
+  cp "$(staged "$nomad_config")" "$work/agent.json"
+  checker=$programs/nomad
+  [ ! -f "$work/nomad" ] || checker=$work/nomad
+  verdict=$("$checker" config validate "$adopted_config" "$work/agent.json" 2>&1) || reject_config "$verdict"
+  verdict=$(unshare --net --mount true 2>&1) ||
+    fail "cannot test the merged configuration in isolation, so the agent was not changed: $verdict. Fix: install util-linux; in a container, allow nested namespaces"
+  start_trial
+  while kill -0 "$trial" 2>/dev/null && ! grep -q 'Nomad agent started' "$work/trial.log"; do sleep 0.2; done
+  # Nomad checks the join settings after it has printed that line.
+  sleep "$poll"
+  if kill "$trial" 2>/dev/null; then
+    wait "$trial" 2>/dev/null || true
+  else
+    reject_config "$(grep -vE '\[(INFO|WARN|DEBUG|TRACE)\]|^ *$' "$work/trial.log" | tail -n 2 | tr -s ' \n' ' ')"
+  fi
+}

@@ -1,0 +1,123 @@
+# shellcheck shell=sh
+# Main sequence of the apply script, run on a node as root. main.ts describes its modes.
+# Terraform interpolates the apply script, so none of its parts may put braces around a variable name.
+# shellcheck disable=SC2154 # The script that includes this fragment sets the variables.
+
+for tool in curl sha256sum cmp systemctl; do
+  command -v "$tool" >/dev/null 2>&1 || fail "$tool is missing on the node, so nothing was changed. Install it (curl, coreutils, diffutils, systemd) and deploy again."
+done
+# On a new machine, cloud-init may still be installing packages.
+if command -v cloud-init >/dev/null 2>&1; then timeout "$settle_wait" cloud-init status --wait >/dev/null 2>&1 || true; fi
+
+[ "$adopt" = no ] || refuse_during_switch
+unpack
+# shellcheck disable=SC2034 # Read by quorum.sh.
+ca=$(staged "$ca_file")
+
+if [ "$mode" = prepare ] && [ -z "$former" ]; then
+  say "has no Nomad agent to adopt"
+  exit 0
+fi
+[ "$mode" != turn ] || [ -z "$former" ] ||
+  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md"
+if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed; then
+  say "is already in its cluster; changes wait for the rolling restart"
+  exit 0
+fi
+
+[ "$existing_consul" = yes ] || add_consul_trust
+if [ "$existing_consul" = yes ] && [ "$mode" != start ]; then await_existing_consul; fi
+
+# A deploy that resumes after a rollback, or more than ten minutes later, prepares again from the current state.
+prepares=no
+if [ -n "$former" ] && ! under_way && { [ "$mode" = prepare ] || [ -z "$(find "$kept/ready" -mmin -10 2>/dev/null)" ]; }; then
+  prepares=yes
+  refuse_unadoptable
+  keep
+fi
+
+# Mark the node as the platform's before the first change, so that an interrupted deploy can resume.
+mkdir -p "$state"
+[ -e "$state/owner" ] || echo tv-goldviewfx-platform >"$state/owner"
+rm -f "$state/foreign-nomad"
+if [ "$existing_consul" = yes ]; then touch "$state/foreign-consul"; else rm -f "$state/foreign-consul"; fi
+
+[ "$existing_consul" = yes ] || program_ready consul "$consul_version" "$consul_url" "$consul_sha256"
+program_ready nomad "$nomad_version" "$nomad_url" "$nomad_sha256"
+
+[ "$prepares" = no ] || check_merged_config
+if [ "$mode" = start ] && [ "$adopt" = yes ] && { [ -n "$former" ] || [ -e "$kept/switching" ]; }; then tolerate_silent_clients; fi
+
+restart_nomad=no
+if [ -z "$former" ] && out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
+
+# Only restarting a voter can break quorum. Before the first election there are no voters.
+if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
+
+mkdir -p "$nomad_data"
+[ "$adopt" = no ] || mkdir -p "$adopted_config"
+# An empty volume directory is harmless: a stateful job initializes one only when explicitly allowed to.
+volumes | while read -r folder; do (umask 022 && mkdir -p "$folder"); done
+
+# Set up egress before Nomad starts the containers that use it.
+if files_of gvfx-egress >/dev/null; then
+  if out_of_date gvfx-egress 1; then
+    write_files gvfx-egress
+    systemctl daemon-reload
+    systemctl enable --quiet gvfx-egress
+    systemctl restart gvfx-egress ||
+      fail "egress through an exit node did not start; Nomad was not touched. On this node: journalctl -u gvfx-egress -n 50. Then deploy foundation again"
+    remember gvfx-egress 1
+  fi
+elif [ -e "$egress_program" ]; then
+  systemctl disable --quiet --now gvfx-egress || true
+  "$egress_program" remove || true
+  rm -f "$egress_program" "$egress_unit" "$state/gvfx-egress"
+  say "uses direct egress again"
+fi
+
+[ "$existing_consul" = yes ] || apply_consul
+program_place nomad
+
+if [ "$prepares" = yes ]; then
+  set_min_quorum
+  sync
+  touch "$kept/ready"
+fi
+if [ "$mode" = prepare ]; then
+  say "ready to switch"
+  exit 0
+fi
+if [ -n "$former" ]; then
+  switch_agents
+  remember nomad "$nomad_version"
+  say "switched, in a healthy cluster of $servers"
+  exit 0
+fi
+
+# shellcheck disable=SC2034 # fail (as-root.sh) reads fail_hint.
+[ "$adopt" = no ] || [ ! -e "$kept/switching" ] ||
+  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/guides/adopt.md)"
+write_files nomad
+systemctl daemon-reload
+systemctl enable --quiet nomad
+
+if [ "$restart_nomad" = yes ]; then
+  say "restarts nomad"
+  (umask 022 && systemctl restart nomad) || fail "Nomad did not start. On this node: journalctl -u nomad -n 50. Then deploy foundation again"
+  await_answer
+  remember nomad "$nomad_version"
+fi
+if [ "$mode" = turn ] && [ "$adopt" = yes ] && [ -e "$kept/switching" ]; then mv "$kept/switching" "$kept/switched"; fi
+
+if [ "$mode" = start ]; then
+  say "started"
+elif [ "$restart_nomad" = yes ]; then
+  await_whole "$stable"
+  await_registered
+  say "restarted, in a healthy cluster of $servers"
+else
+  await_whole 0
+  await_registered
+  say "up to date, in a healthy cluster of $servers"
+fi
