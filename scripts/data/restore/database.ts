@@ -1,4 +1,5 @@
 /** Verifies a restored database: Postgres must recover and start on the restored files, and read every row. */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { findPostgresContainer } from "../../systems/platform-postgres";
 import { RUN_LABEL, script } from "./shell";
@@ -69,26 +70,21 @@ export const REFUSED = "refused ";
 export function proveDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
   const settings = [...SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
-  const container = `gvfx-restore-postgres-$$`;
   return script(
-    `container=${container}
-hba=$(mktemp -d)
-echo ${quoted(HBA)} >"$hba/pg_hba.conf"
-chmod 0755 "$hba"
-chmod 0644 "$hba/pg_hba.conf"
-[ ! -e ${quoted(`${volume}/pgdata/standby.signal`)} ] || { echo "${REFUSED}the backup has a standby.signal, so Postgres would wait for more WAL"; exit 0; }
-touch ${quoted(`${volume}/pgdata/recovery.signal`)}
-docker run --detach --name "$container" ${RUN_LABEL} --network none --env PGDATA=${PGDATA} --env POSTGRES_PASSWORD=unused --volume ${quoted(volume)}:${POSTGRES_MOUNT} --volume "$hba":/gvfx:ro ${quoted(image)} postgres ${settings} >/dev/null
-refused() { echo "refused $1: $(docker logs --tail 60 "$container" 2>&1 | grep -E 'FATAL|PANIC' | tail -n 2 | tr '\\n' ' ')"; exit 0; }
-deadline=$(($(date +%s) + ${START_SECONDS}))
-until docker exec "$container" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command 'select 1' >/dev/null 2>&1; do
-  [ "$(docker inspect --format '{{.State.Running}}' "$container")" = true ] || refused "Postgres does not start on the restored files"
-  [ "$(date +%s)" -lt "$deadline" ] || fail "Postgres did not finish its recovery within ${START_SECONDS} s: $(docker logs --tail 2 "$container" 2>&1 | tr '\\n' ' ')"
-  sleep 0.3
-done
-${questions('"$container"', convexDatabase)}
-docker kill --signal INT "$container" >/dev/null
-[ "$(docker wait "$container")" = 0 ] || refused "the restored Postgres did not stop cleanly"`,
+    loadShellScript("scripts/data/restore/verify-database.sh", {
+      PG_HBA_RULE: quoted(HBA),
+      STANDBY_SIGNAL: quoted(`${volume}/pgdata/standby.signal`),
+      RECOVERY_SIGNAL: quoted(`${volume}/pgdata/recovery.signal`),
+      REFUSED_PREFIX: REFUSED,
+      RUN_LABEL,
+      PGDATA,
+      POSTGRES_MOUNT,
+      VOLUME: quoted(volume),
+      IMAGE: quoted(image),
+      SETTINGS: settings,
+      START_TIMEOUT_SECONDS: START_SECONDS,
+      PRINT_FINGERPRINT: questions('"$container"', convexDatabase),
+    }),
     {},
     `${REMOVE_COMPLAINTS}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,
   );

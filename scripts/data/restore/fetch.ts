@@ -1,4 +1,5 @@
 /** Scripts that fetch a base backup, and the stream of later WAL and objects, into a restore's folder. */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../contracts/backup-stream";
 import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
@@ -88,21 +89,18 @@ export function liveStreamScript(volumesRoot: string, { stream, base, to }: Repl
   const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
   const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
   return script(
-    `work=$(mktemp -d /dev/shm/gvfx-stream.XXXXXX)
-check_base() { [ "$(cat ${quoted(`${live}/${STREAM_FILES.base}`)} 2>/dev/null)" = ${quoted(base)} ] || fail ${quoted(replaced)}; }
-check_base
-cd ${quoted(live)}
-cp ${identity} ${mark} "$work"
-{
-  find ${wal} -type f -name '*.partial'
-  find ${wal} -type f ! -name '*.partial'
-  [ ! -d ${objects} ] || find ${objects} -type f -name '*.json' | awk -F '[/-]' '$2 + 0 <= ${to.getTime()} { print; sub(/\\.json$/, ""); print }'
-} >"$work/files"
-# Status 1: the open segment grew meanwhile.
-pack() { tar -c -f - -T "$work/files" -C "$work" ${identity} ${mark} 2>"$work/log" || [ $? = 1 ] || : >"$work/failed"; }
-pack${into === undefined ? "" : ` | (${unpackCommand(into)})`}
-check_base
-[ ! -e "$work/failed" ] || fail "the stream could not be read: $(head -n 2 "$work/log" | tr '\\n' ' ')"`,
+    loadShellScript("scripts/data/restore/archive-live-stream.sh", {
+      LIVE_FOLDER: quoted(live),
+      BASE_FILE: quoted(`${live}/${STREAM_FILES.base}`),
+      BASE_ID: quoted(base),
+      REPLACED_MESSAGE: quoted(replaced),
+      IDENTITY_FILE: identity,
+      MARK_FILE: mark,
+      WAL_FOLDER: wal,
+      OBJECTS_FOLDER: objects,
+      TARGET_MS: to.getTime(),
+      PIPE_TO_UNPACK: into === undefined ? "" : `| (${unpackCommand(into)})`,
+    }),
     {},
     '[ -z "${work:-}" ] || rm -rf "$work"',
   );

@@ -1,4 +1,5 @@
 /** The read-only script that inspects a node before a restore, and the parser for its output. */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
@@ -52,7 +53,7 @@ export const USERS_OF_VOLUME = `users_of() {
   at=$(findmnt --noheadings --first-only --output TARGET --target "$1")
   within=$(findmnt --noheadings --first-only --output FSROOT --target "$1")
   device=$(findmnt --noheadings --first-only --output MAJ:MIN --target "$1" | tr -d ' ')
-  # grep goes on where a process has gone meanwhile.
+  # grep continues if a process exits during the scan.
   grep -lF " $device $(printf '%s/%s' "\${within%/}" "\${1#"\${at%/}"/}") " /proc/[0-9]*/mountinfo 2>/dev/null | sed 's|^/proc/\\([0-9]*\\)/.*|process \\1|' || true
 }`;
 
@@ -61,34 +62,25 @@ export const USERS_OF_VOLUME = `users_of() {
  * @param images references of the images that a restore needs
  */
 export function inspectScript(volumesRoot: string, images: readonly string[]): string {
-  return script(`root=${quoted(volumesRoot)}
-for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "missing $program"; done
-command -v docker >/dev/null && { docker info >/dev/null 2>&1 || echo "missing docker"; }
-[ -d "$root" ] || fail "$root, the node's volume directory, does not exist; deploy foundation, or mount its disk"
-echo "free $(df -PB1 "$root" | awk 'NR == 2 { print $4 }')"
-[ ! -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || echo repository
-${USERS_OF_VOLUME}
-for volume in ${RESTORED_VOLUMES.map(quoted).join(" ")}; do
-  path=$root/$volume
-  if [ ! -d "$path" ]; then echo "volume $volume missing"; continue; fi
-  state=filled
-  [ -n "$(ls -A "$path")" ] || state=empty
-  echo "volume $volume $state"
-  [ "$(stat -c %d "$path")" = "$(stat -c %d "$root")" ] || echo "mounted $volume"
-  users_of "$path" | while read -r user; do echo "user $volume $user"; done
-done
-for image in ${images.map(quoted).join(" ")}; do docker image inspect "$image" >/dev/null 2>&1 || echo "image $image"; done
-for folder in "$root"/${RESTORE_PREFIX}*; do
-  [ -d "$folder" ] || continue
-  echo "restored $(cat "$folder/${STATE_FILE}" 2>/dev/null || echo foreign) $folder"
-  ${PRINT_RECORD}
-done
-${HALF_DONE}
-for folder in "$root"/*${ASIDE}* "$root"/*${UNDONE}*; do [ ! -d "$folder" ] || echo "aside $folder"; done
-owner=${quoted(ownerFolder(volumesRoot))}
-${WHOSE}
-for who in "$owner"/*; do [ ! -f "$who" ] || docker ps --all --filter "label=${CONTAINER_LABEL}=\${who##*/}" --format 'owned {{.Names}}' 2>/dev/null || true; done
-docker ps --all --filter label=${CONTAINER_LABEL} --format 'restoring {{.Names}}' 2>/dev/null || true`);
+  return script(
+    loadShellScript("scripts/data/restore/inspect-node.sh", {
+      VOLUMES_ROOT: quoted(volumesRoot),
+      PROGRAMS: PROGRAMS.join(" "),
+      REPOSITORY_CONFIG: quoted(`${repositoryFolder(volumesRoot)}/config`),
+      DEFINE_USERS_OF: USERS_OF_VOLUME,
+      VOLUMES: RESTORED_VOLUMES.map(quoted).join(" "),
+      IMAGES: images.map(quoted).join(" "),
+      RESTORE_PREFIX,
+      STATE_FILE,
+      PRINT_RECORD,
+      PRINT_UNFINISHED_SWAPS: HALF_DONE,
+      BEFORE_RESTORE: ASIDE,
+      UNDONE,
+      LOCK_FOLDER: quoted(ownerFolder(volumesRoot)),
+      PRINT_LOCK_OWNER: WHOSE,
+      CONTAINER_LABEL,
+    }),
+  );
 }
 
 /** Parses the output of inspectScript. @throws Error if the output is malformed */

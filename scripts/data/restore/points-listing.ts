@@ -58,9 +58,7 @@ ${repository.place.kind === "local" ? local : ""}
 echo "now $(date +%s.%N)"
 if ! snapshots=$(${resticContainer(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
   problem=$(cat "$secrets/errors")
-  case $problem in
-${UNREADABLE}
-  esac
+  ${UNREADABLE}
 fi
 printf 'snapshots %s\\n' "$snapshots"
 awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE}/*.json 2>/dev/null || true`,

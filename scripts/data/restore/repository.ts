@@ -1,4 +1,5 @@
 /** Shell code that runs restic on a node, in the platform's restic image. */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
@@ -50,9 +51,11 @@ export function resticContainer({ image, place }: Repository, entrypoint: string
   return `docker run --rm --log-driver none ${RUN_LABEL} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
 }
 
-/** Final arms of a shell `case` on restic's error in $problem. Each fails the script with an explanation. */
-export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
-    *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;`;
+/** Shell code that fails the script with an explanation of restic's error. Requires the error in $problem. */
+export const UNREADABLE = `case $problem in
+    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
+    *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;
+  esac`;
 
 /**
  * Returns shell code that checks access to the repository and defines read_repository(), which runs a read-only restic
@@ -65,30 +68,14 @@ export const UNREADABLE = `    *"wrong password"* | *"no key found"*) fail "the 
  */
 export function restic(repository: Repository, mount = ""): string {
   const { place } = repository;
-  const image = quoted(repository.image);
   // On a read-only disk, restic keeps retrying its lock instead of failing.
   const writable =
     place.kind === "local" ? `[ -w ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
-  return `restic() {
-  ${resticContainer(repository, "restic", mount)} --no-cache --quiet "$@" 2>"$secrets/log"
-}
-read_repository() {
-  if ${writable}; then lock=; else lock=--no-lock; fi
-  waited=0
-  until restic $lock "$@"; do
-    case $lock:$(cat "$secrets/log") in
-      :*"already locked"*) if [ "$waited" -lt ${LOCK_SECONDS} ]; then sleep 5; else lock=--no-lock; fi ;;
-      :*"unable to create lock"*) lock=--no-lock ;;
-      *) fail "restic did not restore everything: $(tail -n 2 "$secrets/log" | tr '\\n' ' ')" ;;
-    esac
-    waited=$((waited + 5))
-  done
-}
-docker image inspect ${image} >/dev/null 2>&1 || docker pull --quiet ${image} >/dev/null
-if ! restic --no-lock cat config >/dev/null; then
-  problem=$(cat "$secrets/log")
-  case $problem in
-${UNREADABLE}
-  esac
-fi`;
+  return loadShellScript("scripts/data/restore/open-repository.sh", {
+    RUN_RESTIC: resticContainer(repository, "restic", mount),
+    IS_WRITABLE: writable,
+    LOCK_WAIT_SECONDS: LOCK_SECONDS,
+    IMAGE: quoted(repository.image),
+    FAIL_WITH_RESTIC_ERROR: UNREADABLE,
+  });
 }

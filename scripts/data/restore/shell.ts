@@ -2,6 +2,7 @@
  * Builds the shell scripts that a restore runs on a node. They are sent on standard input, so no secret appears in a
  * command line.
  */
+import { loadShellScript } from "../../../constructs/shell-script";
 
 /** Contents of secret files, by name. "key" is written to $secrets/key on the node. */
 export type SecretFiles = Readonly<Record<string, string>>;
@@ -27,27 +28,12 @@ const END = "GVFX_END_OF_SECRET";
  */
 export function script(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
   const files = Object.entries(secrets);
-  return `set -eu
-umask 077
-export LC_ALL=C
-PATH=$PATH:/usr/sbin:/sbin
-gvfx_run=\${gvfx_run:-once-$$}
-fail() { printf '%s\\n' "$*" >&2; exit 1; }
-secrets=
-ended() { status=$?; trap - EXIT; { ${cleanUp}; } >/dev/null 2>&1 || true; [ -z "$secrets" ] || rm -rf "$secrets"; exit "$status"; }
-trap ended EXIT
-trap 'exit 129' HUP
-trap 'exit 130' INT
-trap 'exit 143' TERM
-[ -z "\${gvfx_owner:-}" ] || [ -e "$gvfx_owner/$gvfx_run" ] || fail "another restore took over from this one (run $gvfx_run), which does nothing more on this node; see what that one does before you start anything: data restore --plan"
-${files.length === 0 ? "" : SECRETS_FOLDER}
-${files.map(([name, content]) => secretFile(name, content)).join("\n")}
-main() {
-${body}
-}
-main </dev/null
-exit
-`;
+  return loadShellScript("scripts/data/restore/node-script.sh", {
+    CLEAN_UP: cleanUp,
+    CREATE_SECRETS_FOLDER: files.length === 0 ? "" : SECRETS_FOLDER,
+    WRITE_SECRETS: files.map(([name, content]) => secretFile(name, content)).join("\n"),
+    BODY: body,
+  });
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Scripts that swap restored volumes in and out by renaming them. Each can be rerun after an interruption. */
+import { loadShellScript } from "../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { replayRoot } from "./fetch";
@@ -62,65 +63,42 @@ done`);
  * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
  */
 export function swapScript(volumesRoot: string, folder: string, stamp: string): string {
-  return script(`root=${quoted(volumesRoot)}
-folder=${quoted(folder)}
-if [ ! -e "$folder/${STAMP_FILE}" ]; then
-  # Nothing was renamed yet, and nothing is unless all of it is there.
-  [ "$(cat "$folder/${STATE_FILE}" 2>/dev/null)" = proven ] || fail "$folder is not verified; nothing was renamed"
-  for volume in ${each}; do [ -n "$(ls -A "$folder/volumes/$volume" 2>/dev/null)" ] || fail "$folder/volumes/$volume is empty or missing, although $folder is marked as verified; nothing was renamed. Remove $folder and restore again"; done
-  echo ${quoted(stamp)} >"$folder/${STAMP_FILE}"
-fi
-stamp=$(cat "$folder/${STAMP_FILE}")
-for volume in ${each}; do
-  new=$folder/volumes/$volume
-  if [ ! -d "$new" ]; then
-    [ -d "$root/$volume" ] || fail "neither $new nor $root/$volume is there: somebody moved them; what was there before is $root/$volume${ASIDE}$stamp"
-    echo "already $volume"
-    continue
-  fi
-  if [ -d "$root/$volume" ]; then
-    rmdir "$root/$volume" 2>/dev/null || { [ ! -e "$root/$volume${ASIDE}$stamp" ] || fail "$root/$volume${ASIDE}$stamp already exists: a swap was interrupted and $root/$volume has been written to since; inspect both"; mv "$root/$volume" "$root/$volume${ASIDE}$stamp"; }
-  fi
-  mv "$new" "$root/$volume"
-  echo "swapped $volume"
-done
-rm -rf "$folder"
-sync`);
+  return script(
+    loadShellScript("scripts/data/restore/swap.sh", {
+      VOLUMES_ROOT: quoted(volumesRoot),
+      RESTORE_FOLDER: quoted(folder),
+      VOLUMES: each,
+      STAMP: quoted(stamp),
+      STAMP_FILE,
+      STATE_FILE,
+      BEFORE_RESTORE: ASIDE,
+    }),
+  );
 }
 
 /**
- * Read-only shell code that selects what an undo reverts: an interrupted swap ($folder and its $stamp), an interrupted
- * undo ($undone and its $stamp), or else the newest in-place restore. That restore must have kept every volume, because
- * volumes from different times would be inconsistent.
+ * Returns read-only shell code that selects what an undo reverts: an interrupted swap, an interrupted undo, or else the
+ * newest in-place restore. That restore must have kept every volume, because volumes from different times would be
+ * inconsistent.
  */
-const CHOOSE = `folder=
-undone=
-stamp=
-for half in "$root"/${RESTORE_PREFIX}*/${STAMP_FILE}; do
-  [ -e "$half" ] || continue
-  [ -z "$folder" ] || fail "the swaps of $folder and \${half%/*} were both interrupted: inspect them; nothing was changed"
-  folder=\${half%/*}
-  stamp=$(cat "$half")
-done
-if [ -z "$folder" ]; then
-  if [ -e "$root/${UNDO_FILE}" ]; then read -r undone stamp <"$root/${UNDO_FILE}" || true; fi
-  [ -n "$stamp" ] || stamp=$(for volume in ${each}; do ls -d "$root/$volume${ASIDE}"* 2>/dev/null || true; done | sed 's/.*${ASIDE.replaceAll(".", "\\.")}//' | sort | tail -n 1)
-  [ -n "$stamp" ] || fail "$root has no data from before a restore: it was discarded, or there was none; nothing was changed"
-  if [ -z "$undone" ]; then
-    for volume in ${each}; do
-      [ -d "$root/$volume${ASIDE}$stamp" ] || fail "the restore of $stamp kept no $volume: it was empty then, or discarded, and the other volumes alone are not a consistent state; nothing was changed. Restore another backup instead"
-    done
-  fi
-fi`;
+function selectUndoCommands(volumesRoot: string): string {
+  return loadShellScript("scripts/data/restore/select-undo.sh", {
+    VOLUMES_ROOT: quoted(volumesRoot),
+    VOLUMES: each,
+    RESTORE_PREFIX,
+    STAMP_FILE,
+    UNDO_FILE,
+    BEFORE_RESTORE: ASIDE,
+    BEFORE_RESTORE_PATTERN: ASIDE.replaceAll(".", "\\."),
+  });
+}
 
 /**
  * Returns a read-only script that prints the timestamp of the restore that an undo would revert, or fails with the
  * reason why there is none.
  */
 export function undoCheckScript(volumesRoot: string): string {
-  return script(`root=${quoted(volumesRoot)}
-${CHOOSE}
-echo "undo $stamp"`);
+  return script(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
 }
 
 /**
@@ -128,40 +106,17 @@ echo "undo $stamp"`);
  * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
  */
 export function undoScript(volumesRoot: string, moment: string): string {
-  return script(`root=${quoted(volumesRoot)}
-${CHOOSE}
-# An empty folder in a volume's place is removed; data there is not overwritten.
-free_place() { [ ! -d "$1" ] || rmdir "$1" 2>/dev/null || fail "$1 was written to while its data was kept aside: inspect it and $2"; }
-if [ -n "$folder" ]; then
-  for volume in ${each}; do
-    new=$folder/volumes/$volume
-    old=$root/$volume${ASIDE}$stamp
-    if [ ! -d "$new" ] && [ -d "$root/$volume" ]; then mv "$root/$volume" "$new"; fi
-    if [ -d "$old" ]; then
-      free_place "$root/$volume" "$old"
-      mv "$old" "$root/$volume"
-      echo "restored $volume from $old"
-    elif [ ! -d "$root/$volume" ]; then
-      # It was empty before the swap.
-      mkdir -m 0755 "$root/$volume"
-    fi
-  done
-  rm -f "$folder/${STAMP_FILE}"
-else
-  [ -n "$undone" ] || undone=${quoted(moment)}
-  echo "$undone $stamp" >"$root/${UNDO_FILE}"
-  for volume in ${each}; do
-    old=$root/$volume${ASIDE}$stamp
-    # Put back already, by an undo that broke off.
-    [ -d "$old" ] || continue
-    aside=$root/$volume${UNDONE}$undone
-    if [ -e "$aside" ]; then free_place "$root/$volume" "$old"; elif [ -d "$root/$volume" ]; then mv "$root/$volume" "$aside"; fi
-    mv "$old" "$root/$volume"
-    echo "restored $volume from $old"
-  done
-  rm -f "$root/${UNDO_FILE}"
-fi
-sync`);
+  return script(
+    loadShellScript("scripts/data/restore/undo.sh", {
+      SELECT_UNDO: selectUndoCommands(volumesRoot),
+      VOLUMES: each,
+      UNDO_STAMP: quoted(moment),
+      STAMP_FILE,
+      UNDO_FILE,
+      BEFORE_RESTORE: ASIDE,
+      UNDONE,
+    }),
+  );
 }
 
 /**

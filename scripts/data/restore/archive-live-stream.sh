@@ -1,0 +1,24 @@
+# shellcheck shell=sh
+# Writes a backup stream's live folder as a tar archive. Runs on the node that has the folder, inside node-script.sh.
+work=$(mktemp -d /dev/shm/gvfx-stream.XXXXXX)
+check_base() { [ "$(cat @@BASE_FILE@@ 2>/dev/null)" = @@BASE_ID@@ ] || fail @@REPLACED_MESSAGE@@; }
+check_base
+# shellcheck disable=SC2164 # node-script.sh sets -e
+cd @@LIVE_FOLDER@@
+cp @@IDENTITY_FILE@@ @@MARK_FILE@@ "$work"
+{
+  find @@WAL_FOLDER@@ -type f -name '*.partial'
+  find @@WAL_FOLDER@@ -type f ! -name '*.partial'
+  # An object version's file name starts with its modification time in epoch milliseconds.
+  [ ! -d @@OBJECTS_FOLDER@@ ] || find @@OBJECTS_FOLDER@@ -type f -name '*.json' |
+    awk -F '[/-]' '$2 + 0 <= @@TARGET_MS@@ { print; sub(/\.json$/, ""); print }'
+} >"$work/files"
+
+# tar exits with 1 if the open segment grew while it was read, which is harmless.
+pack() {
+  tar -c -f - -T "$work/files" -C "$work" @@IDENTITY_FILE@@ @@MARK_FILE@@ 2>"$work/log" ||
+    [ $? = 1 ] || : >"$work/failed"
+}
+pack @@PIPE_TO_UNPACK@@
+check_base
+[ ! -e "$work/failed" ] || fail "the stream could not be read: $(head -n 2 "$work/log" | tr '\n' ' ')"
