@@ -3,7 +3,7 @@ import type { HeldClaim } from "../procedure/claims";
 
 export type DowntimeClaim = Pick<HeldClaim, "beginDowntime" | "endDowntime">;
 
-/** For a procedure that runs inside another: it declares downtime on the outer claim, and cannot end that claim. */
+/** Wraps a claim for a nested procedure, which can declare downtime on the outer claim but cannot release it. */
 export function borrowClaim(outer: DowntimeClaim | undefined): HeldClaim {
   const endDowntime = async () => outer?.endDowntime();
   return {

@@ -1,4 +1,4 @@
-/** What the migration adds to the CLI. */
+/** The commands and runbook pages that the migration registers with the CLI. */
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { setImpliedClaimReader } from "../procedure/open-claims";

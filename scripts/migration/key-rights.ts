@@ -1,11 +1,17 @@
-/** Proves a Consul token's right to write, without writing. */
+/** Tests a Consul token's write permission without changing any key. */
 import type { ConsulCluster } from "../systems/consul/cluster";
 import { UnexpectedResponse } from "../systems/http";
 
-/** No key has it. Consul checks the token first, and the index after that. */
+/**
+ * A modify index that no key has, so a check-and-set with it never writes. Consul checks the token's permission before
+ * the index.
+ */
 const IMPOSSIBLE_INDEX = Number.MAX_SAFE_INTEGER;
 
-/** @returns the keys that the token may not write @throws Error when Consul does not say */
+/**
+ * Returns the keys that the token may not write.
+ * @throws Error if a request fails for any reason other than a 403
+ */
 export async function findUnwritableKeys(
   kv: Pick<ConsulCluster, "compareAndSet">,
   keys: readonly string[],

@@ -8,12 +8,13 @@ import type { LegacyHost } from "../systems/legacy/types";
 
 type FileReader = Pick<LegacyHost, "readFile" | "envValues">;
 
-/** The files that Next.js reads in every mode, highest precedence first. */
+/** The env files that Next.js reads in every mode, highest precedence first. */
 const FRONTEND_FILES = ["frontend/.env.local", "frontend/.env"];
 
 /**
+ * Returns the merged variables of legacy's backend and frontend env files.
  * @param envFiles the backend's env files, highest precedence first
- * @throws Error when a file cannot be read, or none of the backend's sets a variable
+ * @throws Error if a file cannot be read, or no backend file sets a variable
  */
 export async function readLegacySettings(host: FileReader, envFiles: readonly string[]): Promise<Variables> {
   const backend = await readFiles(host, envFiles);
@@ -29,21 +30,27 @@ export async function readLegacySettings(host: FileReader, envFiles: readonly st
   return { ...backend, ...Object.fromEntries(frontend.filter(([key]) => isFrontendKey(key) || !isKnown(key))) };
 }
 
-/** One file at a time: sshd drops connections when too many start at once, and a preflight opens others. */
+/**
+ * Reads and merges env files sequentially: sshd drops connections when too many start at once, and a preflight opens
+ * others in parallel.
+ */
 async function readFiles(host: FileReader, paths: readonly string[]): Promise<Variables> {
   let variables: Variables = {};
   for (const path of paths) variables = { ...(await readVariables(host, path)), ...variables };
   return variables;
 }
 
-/** The app's scripts source the file, so the shell's values win. The parser adds unknown keys, and lines that only Bun reads. */
+/**
+ * Reads one env file with both a shell and a dotenv parser. The shell's values win, because the app's scripts source
+ * the file. The parser adds unknown keys, and lines that only Bun reads.
+ */
 async function readVariables(host: FileReader, path: string): Promise<Variables> {
   const file = await host.readFile(path);
   if (!file) return {};
   const parsed = variablesIn(readDotenv(decoded(Buffer.from(file.text, "latin1"))));
-  // A shell garbles UTF-16.
+  // NUL bytes indicate UTF-16, which a shell cannot source.
   if (file.text.includes("\0")) return parsed;
   const sourced = await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))]);
-  // A shell keeps the carriage return of a CRLF file.
+  // Trim the values, because a shell keeps the carriage returns of a CRLF file.
   return { ...parsed, ...Object.fromEntries(Object.entries(sourced).map(([key, value]) => [key, value.trim()])) };
 }

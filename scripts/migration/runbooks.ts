@@ -1,4 +1,4 @@
-/** docs/runbooks: what an operator does, step by step, from the definitions that the commands themselves run. */
+/** Generates the migration's pages in docs/runbooks from the step definitions that the commands execute. */
 import type { Environment } from "../../environments/schema";
 import { cutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
@@ -8,7 +8,10 @@ import { moveSettings } from "./data-move/settings";
 import { dataMovePage } from "./data-move/runbook";
 import { FOOTER, renderStep, RUNBOOKS, type Page } from "../build/runbooks/pages";
 
-/** @param env whose commands and thresholds are shown: the production example */
+/**
+ * Renders the data move, cutover and rollback runbooks.
+ * @param env supplies the commands and thresholds shown; normally the production example
+ */
 export function renderMigrationRunbooks(env: Environment): Page[] {
   return [
     { file: `${RUNBOOKS}/data-move.md`, text: dataMovePage(moveSettings(env)) },

@@ -1,4 +1,4 @@
-/** `gvfx cutover`: the move from legacy to Nomad, and back, as one gated procedure. */
+/** `gvfx cutover`: migrates from legacy to Nomad, or rolls back, as a sequence of gated steps. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import type { Environment } from "../../../environments/schema";
@@ -24,24 +24,27 @@ import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./text
 import type { CutoverWorld } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
-  /** @default the environment's */
+  /**
+   * Opens the session that a subcommand uses. Tests replace it.
+   * @default connects to the selected environment
+   */
   readonly open?: (connection: Connection, access: CutoverAccess) => CutoverSession;
 }
 
-/** What a command works with; nothing is asked before it is called. */
+/** The ledger, settings and clients that a cutover subcommand uses. No request is sent until a method is called. */
 export interface CutoverSession {
   readonly ledger: Ledger;
   readonly settings: CutoverSettings;
   dataMove(): Promise<string>;
   claim(direction: Direction): Promise<HeldClaim>;
-  /** Other unfinished work, begun on any machine: one sentence each. */
+  /** Describes other unfinished procedures, started on any machine, in one sentence each. */
   others(): Promise<readonly string[]>;
-  /** Ends the claim of a finished cutover, in case its process was killed before it did. */
+  /** Releases the claim of a finished cutover, in case its process was killed before releasing it. */
   endClaim(): Promise<void>;
   world(): CutoverWorld;
 }
 
-/** A machine that has not answered by then is reported as such. */
+/** Timeout for checking which worker runs. A machine that has not responded by then is reported as not checked. */
 const CHECK_TIMEOUT_MS = 20_000;
 
 interface PlanFlags {
@@ -67,7 +70,10 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   const opened = ({ connection, logError: say, signal }: CommandContext): CutoverSession =>
     open(connection, { say, signal });
 
-  /** With a signal of its own: an interrupt has aborted the task's signal. */
+  /**
+   * Describes which worker runs and where traffic goes. Uses a new abort signal, because an interrupt has already
+   * aborted the command's.
+   */
   const now = ({ connection }: CommandContext): Promise<string> => {
     const { settings, world } = open(connection, {
       say: () => undefined,
@@ -250,7 +256,10 @@ function exitCode(execution: Execution): number {
   }
 }
 
-/** @throws Error when it is no plan, or one of the other way */
+/**
+ * Reads a plan saved by `cutover plan --save`.
+ * @throws Error if the file is not a plan, was modified, or is for the opposite direction
+ */
 function readPlan(file: string, direction: Direction, { commands }: CutoverSettings): Plan {
   const plan = planSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
   if (!plan) throw new Error(`${file} is not a cutover plan. Fix: create one: ${commands.plan} --save ${file}`);
@@ -266,7 +275,10 @@ function readPlan(file: string, direction: Direction, { commands }: CutoverSetti
   return plan;
 }
 
-/** @throws Error that names every step that may not be accepted */
+/**
+ * Validates the steps passed to `--accept`.
+ * @throws Error listing every step that does not allow `--accept`
+ */
 function requireAcceptable(accept: ReadonlyMap<string, string>, settings: CutoverSettings): void {
   const acceptable = cutoverSteps(settings)
     .all.filter((step) => step.acceptable)

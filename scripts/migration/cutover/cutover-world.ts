@@ -1,4 +1,4 @@
-/** The world and the ledger of a cutover in earnest: the environment's machines. */
+/** Connects the cutover's `CutoverWorld` and `Ledger` interfaces to an environment's real machines. */
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -54,9 +54,15 @@ import { preflightChecks } from "./world/preflight";
 import { gatewayUrls, checkTraffic } from "./world/traffic";
 import { workerLease } from "./world/worker-lease";
 
-/** Of the machine that a lab runs on: its disk, and whether it resolves public names. A lab may be rehearsed on a slow one without a network. */
+/**
+ * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
+ * cutover can be rehearsed on a slow or offline host.
+ */
 const OF_THE_MACHINE_BELOW = /\.(fsync|recursors)$/;
-/** As `gvfx doctor` bounds itself: a node that is slow to log in to and slow to write. */
+/**
+ * Timeout for the doctor checks, the same as in `gvfx doctor`. It allows for a node with slow SSH logins and slow disk
+ * writes.
+ */
 const DOCTOR_LIMIT = Duration.seconds(60);
 
 export interface CutoverAccess {
@@ -64,7 +70,10 @@ export interface CutoverAccess {
   readonly signal: AbortSignal;
 }
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Opens the cutover's ledger in the environment's Nomad cluster.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
 export function cutoverLedger(connection: Connection): NomadLedger {
   return new NomadLedger({
     variables: new NomadVariables(connection.nomad("cutover-operator")),
@@ -75,7 +84,10 @@ export function cutoverLedger(connection: Connection): NomadLedger {
   });
 }
 
-/** Evidence of the gate "data-move", which a plan of the way forward needs. */
+/**
+ * Returns the verdict that the data move recorded in Consul, or "none". A forward cutover can only be planned on
+ * "pass".
+ */
 export async function dataMoveVerdict(connection: Connection): Promise<string> {
   return (await evidenceKeys(connection).evidence()).verdict ?? "none";
 }
@@ -85,7 +97,10 @@ function evidenceKeys(connection: Connection): Omit<Keys, "hold" | "end"> {
   return consulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
 }
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Creates the clients through which the cutover's steps inspect and change the environment.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
 export function cutoverWorld(connection: Connection, { say, signal }: CutoverAccess): CutoverWorld {
   const { env, variables } = connection;
   const settings = cutoverSettings(env);
@@ -130,7 +145,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
     lease: {
       ...lease,
       async give(to, ...rest) {
-        // Again here: a run that is resumed does not repeat its preflight.
+        // The preflight checks for foreign app jobs too, but a resumed run may skip it.
         if (to === "nomad") await requireNoForeignApp();
         return lease.give(to, ...rest);
       },
@@ -206,7 +221,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
             say,
             signal: ended,
           });
-          // The roll-back's claim is this one's too.
+          // The data move's undo runs under the rollback's claim instead of taking another.
           const hold = async () => borrowClaim(claim);
           return {
             world: { ...world, keys: { ...world.keys, hold } },
@@ -230,7 +245,10 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
   };
 }
 
-/** Every machine that can run a worker, once: legacy may be on one of the app nodes. In a lab it shares the node's address alone, not its processes. */
+/**
+ * Lists each machine that can run a worker once: legacy may be hosted on an app node. In a lab, legacy shares only that
+ * node's address, not its processes, so it is listed separately.
+ */
 function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));
   return env.legacy.host.node === undefined || isDisposable(env) ? [...nodes, machine(LEGACY)] : nodes;
@@ -242,7 +260,8 @@ async function doctorChecks(connection: Connection, ended: AbortSignal): Promise
   const { signal, release } = bounded(DOCTOR_LIMIT, ended);
   try {
     const results = await runChecks(
-      // The images already run by now: a public registry's rate limit must not hold up a cutover.
+      // Skip the image checks: the images are already running, and a public registry's rate limit must not block a
+      // cutover.
       allChecks(env)
         .filter(({ id }) => !id.startsWith("images."))
         .filter(({ id }) => !isDisposable(env) || !OF_THE_MACHINE_BELOW.test(id)),

@@ -1,6 +1,6 @@
 /**
- * The ledger's entries. Each carries the hash of the one before. The hash lets a plan
- * name the state that it was made from, and shows a change by hand.
+ * The format of the cutover ledger's entries. Each entry contains the hash of the previous one, so a plan can identify
+ * the ledger state that it is based on, and manual edits are detected.
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";
@@ -8,30 +8,33 @@ import { ProblemError } from "../../../contracts/problem";
 import { isRecord } from "../../command/json";
 
 export const DIRECTIONS = ["forward", "roll-back"] as const;
-/** forward: from legacy to Nomad. roll-back: legacy serves again. */
+/** "forward" migrates from legacy to Nomad; "roll-back" returns to legacy. */
 export type Direction = (typeof DIRECTIONS)[number];
 
 const verdict = z.enum(["pass", "fail", "inconclusive"]);
-/** What a step saw or did, for the steps after it, the roll-back and the record; never a secret. */
+/**
+ * Values that a step observed or produced, stored in the ledger for later steps, the rollback and auditing. Must not
+ * contain secrets.
+ */
 const facts = z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]));
 export type Facts = z.infer<typeof facts>;
 
 export const planSchema = z.strictObject({
-  /** SHA-256 of all the rest, hex. */
+  /** Hex SHA-256 of the plan's other fields. */
   hash: z.string(),
-  /** Hash of the ledger's last entry when the plan was made; NO_ENTRY for the first. */
+  /** Hash of the ledger's last entry when the plan was created, or `NO_ENTRY` if the ledger was empty. */
   parent: z.string(),
   environment: z.string(),
   direction: z.enum(DIRECTIONS),
-  /** Also the platform's data goes back to what legacy had before it was moved. */
+  /** Whether the rollback also undoes the data move (`--data`). */
   data: z.boolean(),
-  /** ISO time. */
+  /** When the plan was created, as an ISO 8601 timestamp. */
   madeAt: z.string(),
-  /** SHA-256 of the environment's settings for a cutover: another threshold makes another plan. */
+  /** SHA-256 of the environment's cutover settings, so that changing a threshold changes the plan's hash. */
   settings: z.string(),
   steps: z.array(z.string()).min(1),
 });
-/** Immutable: what is to be done, in order. */
+/** An immutable, ordered list of the steps that a cutover or rollback will execute. */
 export type Plan = z.infer<typeof planSchema>;
 
 const bodySchema = z.discriminatedUnion("kind", [
@@ -45,28 +48,28 @@ const bodySchema = z.discriminatedUnion("kind", [
     mend: z.string().optional(),
     facts,
   }),
-  /** A roll-back trigger failed before a step, which was not begun. */
+  /** A rollback trigger failed, so `step` was not started. */
   z.strictObject({ kind: z.literal("triggered"), step: z.string(), detail: z.string() }),
-  /** An operator answers what an inconclusive gate asks. */
+  /** An operator overrode the step's inconclusive verdict with `--accept`. */
   z.strictObject({ kind: z.literal("accepted"), step: z.string(), reason: z.string() }),
   z.strictObject({ kind: z.literal("finished") }),
 ]);
 export type EntryBody = z.infer<typeof bodySchema>;
 
-/** Parent of the first entry. */
+/** The `parent` hash of the ledger's first entry. */
 export const NO_ENTRY = "none";
 
 export interface Entry {
-  /** From 1, without gaps. */
+  /** Position in the ledger: starts at 1 and has no gaps. */
   readonly number: number;
-  /** ISO time. */
+  /** When the entry was written, as an ISO 8601 timestamp. */
   readonly at: string;
-  /** "user@host". */
+  /** The entry's author, as "user@host". */
   readonly by: string;
-  /** Hash of the entry before. */
+  /** Hash of the previous entry. */
   readonly parent: string;
   readonly body: EntryBody;
-  /** SHA-256 of all the rest, hex. */
+  /** Hex SHA-256 of the entry's other fields. */
   readonly hash: string;
 }
 
@@ -80,15 +83,15 @@ export function headOf(entries: readonly Entry[]): Head {
   return entries.at(-1) ?? EMPTY;
 }
 
-/** The entry that follows. */
+/** Builds and hashes the ledger entry that follows `after`. */
 export function nextEntry(after: Head, at: string, by: string, body: EntryBody): Entry {
   const entry = { number: after.number + 1, at, by, parent: after.hash, body };
   return { ...entry, hash: sha256(entry) };
 }
 
 /**
- * Reads entries, the first one first.
- * @throws Error that names the first one that is missing, not an entry, or not what was written
+ * Parses the ledger's entries, oldest first, and verifies their hash chain.
+ * @throws Error naming the first entry that is missing, malformed or modified
  */
 export function readChain(texts: readonly string[]): Entry[] {
   const entries: Entry[] = [];
@@ -140,7 +143,7 @@ function parseEntry(text: string, number: number): Entry {
   }
 }
 
-/** SHA-256 of a value's JSON with sorted keys, hex. */
+/** Returns the hex SHA-256 of a value serialized as JSON with sorted keys. */
 export function sha256(value: unknown): string {
   return createHash("sha256")
     .update(

@@ -1,10 +1,13 @@
-/** What the guardian wrote, as the gates read it. Pure. */
+/** Derives the guardian's status from its ledger entries, for the cutover's gates. Performs no I/O. */
 import { z } from "zod";
 import { fail, inconclusive, type Outcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./world";
 
-/** As runtime/guardian/ledger.mjs writes them; a summary has "<verdict>: <reason>" for each trigger, and may lack what an older guardian did not know. */
+/**
+ * A guardian entry, as written by runtime/guardian/ledger.ts. A summary also has one "<verdict>: <reason>" item per
+ * trigger, except for triggers that an older guardian does not know.
+ */
 const itemsSchema = z.looseObject({
   kind: z.string(),
   at: z.iso.datetime(),
@@ -14,15 +17,15 @@ const itemsSchema = z.looseObject({
 });
 export type GuardianEntry = z.infer<typeof itemsSchema>;
 
-/** Reads a variable's items; undefined for what is no entry of the guardian. */
+/** Parses the items of a Nomad variable. Returns undefined if they are not a guardian entry. */
 export function guardianEntry(items: unknown): GuardianEntry | undefined {
   return itemsSchema.safeParse(items).data;
 }
 
 /**
- * Reads what it wrote within the time that counts.
+ * Replays the guardian's entries to compute its current verdict, and since when it has reported no failure.
  * @param entries in any order
- * @param silentAfter longer without an entry, and it watched nothing
+ * @param silentAfter a longer gap between entries counts as unmonitored time
  */
 export function readGuardian(
   entries: readonly GuardianEntry[],
@@ -74,13 +77,19 @@ export function judgements(
   });
 }
 
-/** As runtime/guardian/verdict.mjs: one failure fails, and only passes pass. */
+/**
+ * Combines verdicts as runtime/guardian/verdict.ts does: "fail" if any fails, "pass" if all pass, otherwise
+ * "inconclusive".
+ */
 function overall(verdicts: readonly string[]): string {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === "pass") ? "pass" : "inconclusive";
 }
 
-/** Whether a roll-back is due before a step. What could not be judged holds no step up: before users are on Nomad there is little to judge. */
+/**
+ * Converts the guardian's status to an outcome, in which "fail" means that a rollback is due. An inconclusive trigger
+ * blocks no step, because there is little to measure until traffic reaches Nomad.
+ */
 export function triggersOf(
   { failing, verdict, silentFor }: GuardianStatus,
   silentAfter: Duration,

@@ -1,4 +1,4 @@
-/** Whether a cutover has left something in between legacy and Nomad, as its ledger says. */
+/** Determines from the ledger whether a cutover has left the system partly on legacy and partly on Nomad. */
 import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { cutoverLedger } from "./cutover-world";
@@ -8,10 +8,16 @@ import { replayLedger } from "./state";
 import type { Step } from "./step";
 import { cutoverSteps } from "./steps/all";
 
-/** Both ways are one piece of work: a roll-back takes over what a run has begun. */
+/**
+ * The claim id that a cutover and its rollback share, so that a rollback can take over an unfinished cutover's claim.
+ */
 export const CUTOVER = "cutover";
 
-/** Also a run that has only looked has an open plan, and is in nobody's way. @param steps of both ways */
+/**
+ * Returns whether an unfinished cutover or rollback may have changed something. A run that has only performed checks is
+ * not half done, although its plan is unfinished.
+ * @param steps the steps of both directions
+ */
 export function isHalfDone(
   entries: readonly Entry[],
   steps: readonly Pick<Step<unknown>, "id" | "kind" | "restoresLegacy">[],
@@ -31,7 +37,10 @@ export function isHalfDone(
   return changed;
 }
 
-/** The claim that a cutover has by its ledger alone: versions before this one wrote no other. */
+/**
+ * Derives a claim from the ledger if a cutover is half done. Earlier releases recorded a cutover only in the ledger,
+ * without a claim.
+ */
 export async function cutoverClaim(
   connection: Connection,
   say: (line: string) => void = () => undefined,

@@ -1,31 +1,34 @@
-/** Keeps the cutover's entries, with a lock against a second operator. */
+/** The append-only log of a cutover, with a lock that excludes a second operator. */
 import type { Entry, EntryBody, Head } from "./entry";
 
 export interface Ledger {
-  /** @throws Error when it cannot be read, or was changed by hand */
+  /**
+   * Returns all entries, oldest first.
+   * @throws Error if the ledger cannot be read, or was edited manually
+   */
   entries(): Promise<readonly Entry[]>;
   /**
-   * Adds an entry. Returns when it is stored.
-   * @throws LedgerMoved when another operator added one after `after`
+   * Appends an entry, and resolves once it is stored.
+   * @throws LedgerMoved if another operator has appended an entry since `after`
    */
   append(after: Head, body: EntryBody): Promise<Entry>;
-  /** Takes the lock, which ends by itself when its holder does. */
+  /** Acquires the ledger's lock, or returns its current holder. The lock expires if the holding process dies. */
   lock(): Promise<HeldLock | LockHolder>;
 }
 
 export interface HeldLock {
   readonly held: true;
-  /** Aborted once the lock is lost: nothing may be changed any more. */
+  /** Aborted when the lock is lost. The run must make no further changes after that. */
   readonly signal: AbortSignal;
   release(): Promise<void>;
 }
 
-/** Who has the lock instead. */
+/** The operator who holds the ledger's lock, returned when it could not be acquired. */
 export interface LockHolder {
   readonly held: false;
-  /** "user@host, process 4711". */
+  /** The lock's holder, such as "user@host, process 4711". */
   readonly who: string;
-  /** ISO time. */
+  /** When the lock was acquired, as an ISO 8601 timestamp. */
   readonly since: string;
 }
 

@@ -1,12 +1,15 @@
-/** What runs at this moment: the first thing that an operator must know when a cutover stands still. */
+/**
+ * Which workers are running and where traffic goes: the first thing that an operator needs to know when a cutover has
+ * stopped.
+ */
 import type { Direction } from "./entry";
 import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
 export interface LiveState {
-  /** Where workers run, a sentence's part each. */
+  /** One phrase per running worker, naming its side and location. */
   readonly workers: readonly string[];
-  /** Machines that could not be looked at. */
+  /** Machines that could not be inspected for workers. */
   readonly hidden: readonly string[];
   readonly traffic: string | undefined;
 }
@@ -27,13 +30,19 @@ export function formatLiveState({ workers, hidden, traffic }: LiveState, { comma
   return `${worker}. Traffic goes to ${traffic ?? "legacy"}.`;
 }
 
-/** `lease give` and the guardian change the switches without an entry in the cutover's ledger. */
+/**
+ * Returns whether the worker or the traffic has been switched back since the cutover or rollback finished. Reads
+ * Consul, because `gvfx lease give` and the guardian change the switches without writing to the cutover's ledger.
+ */
 export async function isReverted(world: Pick<CutoverWorld, "switches">, finished: Direction): Promise<boolean> {
   const { owner, traffic } = await world.switches();
   return [owner, traffic].includes(finished === "forward" ? "legacy" : "nomad");
 }
 
-/** @returns a warning if the switches point to the other side, or cannot be read */
+/**
+ * Checks that a finished cutover or rollback is still in effect.
+ * @returns a warning if the switches point to the other side, or cannot be read
+ */
 export async function checkFinished(
   world: () => Pick<CutoverWorld, "switches">,
   finished: Direction,

@@ -1,4 +1,7 @@
-/** The ledger in Nomad: a variable for each entry, made only where there is none, and one that is locked during a run. */
+/**
+ * Stores the cutover's ledger in Nomad variables: one create-only variable per entry, and a lock variable that is held
+ * during a run.
+ */
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,23 +15,32 @@ import { LedgerMoved, type HeldLock, type Ledger, type LockHolder } from "./ledg
 
 const ENTRIES = `${CUTOVER_VARIABLES}/entry`;
 const LOCK = `${CUTOVER_VARIABLES}/lock`;
-/** Six digits, so names sort as numbers do. */
+/** Returns the variable path of a ledger entry. The number is padded to six digits, so that paths sort numerically. */
 const nameOf = (number: number): string => `${ENTRIES}/${String(number).padStart(6, "0")}`;
-/** Outlasts a leader election, or a short outage of the operator's network. A dead process's lock is free after twice that and the delay. */
+/**
+ * The lock's TTL outlasts a leader election or a short outage of the operator's network. A dead process's lock is freed
+ * after twice the TTL plus `LOCK_DELAY`.
+ */
 const LOCK_TTL = Duration.seconds(30);
-/** Without a delay Nomad uses 15 s. A short one is enough: no entry can be written twice. */
+/**
+ * How long an expired lock stays unavailable. Nomad's default is 15 s; a short delay is safe because no entry can be
+ * written twice.
+ */
 const LOCK_DELAY = Duration.seconds(1);
 const RENEW_EVERY = Duration.seconds(3);
 
 export interface NomadLedgerOptions {
   readonly variables: NomadVariables;
-  /** Folder of this machine that keeps the lock's id, so the next run can replace one that was killed here at once. */
+  /**
+   * Local folder that stores the lock's id, so that the next run on this machine can immediately release the lock of a
+   * killed run.
+   */
   readonly folder: string;
-  /** "user@host". */
+  /** The operator, as "user@host". Recorded in each entry and in the lock. */
   readonly by: string;
-  /** Of this process. */
+  /** The current process's id. */
   readonly pid: number;
-  /** Whether a process of this machine lives. */
+  /** Returns whether a local process is running. */
   readonly alive: (pid: number) => boolean;
   readonly now?: () => Date;
 }
@@ -68,7 +80,7 @@ export class NomadLedger implements Ledger {
         { cause: error },
       );
     }
-    // The entry is this run's own when the answer to an earlier request was lost.
+    // If the response to an earlier attempt was lost, the existing variable already holds this run's entry.
     if (made || (await variables.read(path)).entry === text) return entry;
     throw new LedgerMoved(entry.number);
   }
@@ -109,7 +121,7 @@ export class NomadLedger implements Ledger {
       const began = performance.now();
       void variables.renew(LOCK, id).then(
         (stands) => (stands ? (renewedAt = began) : lose()),
-        // A change of Nomad's leader: the next one may be answered.
+        // Ignore a failed renewal, as during a Nomad leader election: the next one may succeed.
         () => undefined,
       );
       if (began - renewedAt > LOCK_TTL.milliseconds) lose();
@@ -120,14 +132,14 @@ export class NomadLedger implements Ledger {
       signal: lost.signal,
       release: async () => {
         clearInterval(timer);
-        // Without an answer the lock ends by itself.
+        // If the release fails, the lock expires after its TTL.
         await variables.release(LOCK, id).catch(() => undefined);
         rmSync(this.kept(), { force: true });
       },
     };
   }
 
-  /** @returns the id of a lock that a dead process of this machine left */
+  /** Returns the id of a lock that a dead process on this machine left behind, if any. */
   private leftHere(): string | undefined {
     const kept = existsSync(this.kept())
       ? keptSchema.safeParse(parseJson(readFileSync(this.kept(), "utf8"))).data

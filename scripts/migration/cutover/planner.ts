@@ -1,6 +1,6 @@
 /**
- * From the environment, the evidence and the ledger to a plan. Pure, and apart from
- * what performs it: a plan can be read, kept and compared before anything happens.
+ * Computes a cutover plan from the environment, the data move's verdict and the ledger. Planning performs no I/O and is
+ * separate from execution, so a plan can be reviewed, saved and compared before anything changes.
  */
 import { headOf, sha256, type Direction, type Entry, type Plan } from "./entry";
 import { replayLedger, type LedgerState } from "./state";
@@ -11,28 +11,31 @@ export interface PlannedStep {
   readonly kind: StepKind;
 }
 
-/** The steps that there are, in order. */
+/** All steps of each direction, in execution order. */
 export type StepOrder = Readonly<Record<Direction, readonly PlannedStep[]>>;
 
 export interface Evidence {
-  /** Verdict of the gate "data-move". "none": nobody recorded one. */
+  /** Verdict of the "data-move" gate, or "none" if no verdict is recorded. */
   readonly dataMove: string;
 }
 
 export interface PlanInputs {
   readonly environment: string;
-  /** What the environment says of a cutover; another value makes another plan. */
+  /** The environment's cutover settings. They are hashed into the plan, so changing one yields a different plan. */
   readonly settings: unknown;
-  /** Legacy is gone for good (legacy.retired). */
+  /** Whether legacy is permanently retired (`legacy.retired`). */
   readonly retired: boolean;
   readonly evidence: Evidence;
   readonly entries: readonly Entry[];
   readonly direction: Direction;
-  /** With a roll-back: also the data. */
+  /** Whether a rollback also undoes the data move. */
   readonly data?: boolean;
-  /** The worker or the traffic is at the other side, whatever the ledger says: a finished procedure is planned again. */
+  /**
+   * Whether the worker or the traffic has been switched back outside the ledger. If so, a finished procedure is planned
+   * again.
+   */
   readonly reverted?: boolean;
-  /** ISO time. */
+  /** The current time, as an ISO 8601 timestamp. */
   readonly now: string;
   readonly order: StepOrder;
   readonly commands: {
@@ -43,22 +46,22 @@ export interface PlanInputs {
   };
 }
 
-/** Each says what, why and how to go on. */
+/** A plan, or the problems that prevent one. Each problem states what is wrong, why it matters and how to fix it. */
 export type Planned =
-  | { readonly plan: Plan; /** Steps that are not looked at again. */ readonly done: readonly string[] }
+  | { readonly plan: Plan; /** Ids of completed steps, which the plan skips. */ readonly done: readonly string[] }
   | {
       readonly problems: readonly string[];
-      /** It is at its end already, and nothing else stands in the way: a run that was killed after its last step finds this. */ readonly atItsEnd: boolean;
+      /** Whether the only problem is that the procedure has already finished, as when a run was killed after its last step. */ readonly atItsEnd: boolean;
     };
 
-/** A step of a roll-back that only a roll-back with its data has. */
+/** Id of the step that undoes the data move. Only a rollback with `--data` includes it. */
 export const DATA_BACK = "data-back";
 
 export function planCutover(inputs: PlanInputs): Planned {
   const { environment, settings, entries, direction, now, order } = inputs;
   const state = replayLedger(entries);
   const goesOn = state.plan?.direction === direction && !state.finished;
-  // Asked for once, the data goes back also when the command that goes on does not say so again.
+  // A rollback that was started with `--data` keeps that option when it is resumed without the flag.
   const data = inputs.data === true || (goesOn && state.plan?.data === true);
   const problems = problemsOf(inputs, state);
   if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(inputs, state) };
@@ -106,7 +109,8 @@ function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
       );
   } else {
     if (!plan) problems.push(`no cutover has started, so there is nothing to roll back: ${commands.status}`);
-    // Legacy's data may be asked back later, and an earlier version may have left it where it was.
+    // A finished rollback may be repeated with `--data`: the operator may want the data move undone later, and an
+    // earlier release may have skipped that step.
     else if (isAtItsEnd(inputs, state) && !(data && evidence.dataMove === "pass"))
       problems.push(
         `the rollback is already done; for details: ${commands.status}; to cut over again: ${commands.run}`,
@@ -120,9 +124,10 @@ function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
 }
 
 /**
- * What is after the last change that was made, the checks too: what was seen hours ago proves nothing now. And the first step, which
- * looks whether anything can be done at all. A change in the middle of which a run was killed is done again, and what was looked at
- * before it is not: with the legacy worker half stopped, nobody writes the rows that a check would wait for.
+ * Returns the steps that a resumed run must execute. These are the first step (the preflight of a cutover) and all
+ * steps after the last completed change, including checks that passed, whose results may be hours old. If a run was
+ * killed during a change, the run resumes at that change and skips the checks before it: with the legacy worker partly
+ * stopped, they would wait for rows that nothing writes.
  */
 function remaining(all: readonly PlannedStep[], { passed, midway }: LedgerState): readonly PlannedStep[] {
   const lastChange = all.findLastIndex(({ id, kind }) => kind === "change" && passed.has(id));

@@ -1,6 +1,6 @@
 /**
- * A cutover or rollback plan as a procedure. The ledger and the machines hold the state, so the same command resumes
- * after a kill at any point. The plan and the gates make all decisions.
+ * Executes a cutover or rollback plan with the procedure runner. All state is in the ledger and on the machines, so the
+ * same command resumes after being killed at any point. The plan and the gates make all decisions.
  */
 import { Interrupted } from "../../command/errors";
 import type { Outcome } from "../../command/outcome";
@@ -17,14 +17,18 @@ import type { Step, StepContext, StepOutcome } from "./step";
 export interface ExecutionOptions<World> {
   readonly plan: Plan;
   readonly ledger: Ledger;
-  /** Keeps away other commands that change who writes, while the cutover is half done. @throws UserError that says what is under way @default the caller has a claim */
+  /**
+   * Takes the claim that blocks other commands from changing which side writes while the cutover is half done.
+   * @throws UserError naming the conflicting procedure
+   * @default the caller already holds a claim
+   */
   readonly claim?: () => Promise<HeldClaim>;
   readonly world: World;
   /** Every step that a plan may name. */
   readonly steps: readonly Step<World>[];
-  /** Whether a roll-back is due; checked before every forward step. */
+  /** Evaluates the rollback triggers. Called before every forward step. */
   readonly triggers: () => Promise<Outcome>;
-  /** Inconclusive gates that the operator accepts, each with the reason that is recorded. */
+  /** Step ids whose inconclusive verdict the operator accepts, mapped to the reason to record in the ledger. */
   readonly accept: ReadonlyMap<string, string>;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
@@ -38,18 +42,18 @@ export type Execution =
       readonly verdict: "fail" | "inconclusive";
       readonly detail: string;
       readonly mend: string | undefined;
-      /** Whether an operator may accept it. */ readonly acceptable: boolean;
+      /** Whether the operator may override this verdict with `--accept`. */ readonly acceptable: boolean;
     }
-  /** A roll-back trigger fails. The step was not begun. */
+  /** A rollback trigger failed, so `step` was not started. */
   | { readonly outcome: "triggered"; readonly step: string; readonly detail: string }
   | { readonly outcome: "interrupted"; readonly step: string }
-  /** The ledger's lock or the claim was lost, which stops a run as an interrupt does. */
+  /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
-  /** Nothing was done. */
+  /** The run was refused before it changed anything. */
   | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: LockHolder }
   | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly Entry[] };
 
-/** Ends the procedure early with an expected result. */
+/** Thrown to end the procedure early with an expected result, such as a failed gate. */
 class Stopped extends Error {
   constructor(readonly execution: Execution) {
     super(execution.outcome);
@@ -57,8 +61,9 @@ class Stopped extends Error {
 }
 
 /**
- * @throws LedgerMoved if the lock was lost and another process wrote
- * @throws Error if the ledger is unreachable: the last step may not be recorded, and the same command checks it again
+ * Executes a cutover or rollback plan, and returns how the run ended.
+ * @throws LedgerMoved if the lock was lost and another process wrote to the ledger
+ * @throws Error if the ledger is unreachable. The last step may not be recorded; rerunning the command repeats it
  */
 export async function runCutover<World>(options: ExecutionOptions<World>): Promise<Execution> {
   try {
@@ -107,7 +112,7 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     endState: async () => ({ state: isHalfDone(await ledger.entries(), steps) ? "half-done" : "done" }),
   };
 
-  /** Records the plan, unless this run resumes it. */
+  /** Records the plan in the ledger, unless this run resumes it, and returns its steps. */
   async function openPlan(): Promise<Steps<StepOutcome>> {
     const planned = plan.steps.map((id) => findStep(steps, id));
     entries.push(...(await ledger.entries()));
@@ -145,7 +150,10 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
   }
 }
 
-/** A step that throws is inconclusive. @throws Interrupted if the operator or a lost lock ended the step, which then has no verdict */
+/**
+ * Runs a step, and converts an exception to an inconclusive outcome.
+ * @throws Interrupted if an interrupt or a lost lock aborted the step, which then has no verdict
+ */
 async function evaluateStep<World>(step: Step<World>, context: StepContext<World>): Promise<StepOutcome> {
   let outcome: StepOutcome;
   try {
@@ -170,7 +178,7 @@ function findStep<World>(steps: readonly Step<World>[], id: string): Step<World>
   return step;
 }
 
-/** Entries that a plan does not know of. */
+/** Returns the ledger entries written after the entry with the hash `parent`. */
 function entriesAfter(entries: readonly Entry[], parent: string): readonly Entry[] {
   return parent === NO_ENTRY ? entries : entries.slice(entries.findIndex(({ hash }) => hash === parent) + 1);
 }

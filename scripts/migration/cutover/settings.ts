@@ -1,4 +1,4 @@
-/** What the environment says of a cutover, and how commands are typed in it. */
+/** Derives the cutover's timings, thresholds and suggested command lines from the environment. */
 import { guardianSummaryInterval } from "../../../constructs/jobs/guardian-settings";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
@@ -8,32 +8,41 @@ import { commandHints } from "../../systems/connect";
 import { leaseCommands } from "../../worker/lease-access";
 import { FAILOVER_BUDGET } from "./watch-progress";
 
-/** Summaries that the guardian may miss before it counts as silent: one is a restart of it. */
+/**
+ * Number of summary intervals without an entry before the guardian counts as silent. A restart of the guardian can skip
+ * one.
+ */
 const SUMMARIES_MISSED = 3;
-/** Beyond the stop grace: the wait for the lease (60 s), a process start (30 s) and slow SSH logins. */
+/**
+ * Time allowed for a worker handover, in addition to the stop grace period: waiting for the lease (60 s), starting a
+ * process (30 s) and slow SSH logins.
+ */
 const HANDOVER = Duration.minutes(2);
 const LONGEST_LOOK = Duration.minutes(1);
 
 export interface CutoverSettings {
   readonly environment: string;
-  /** From the traffic's switch until legacy may be retired. */
+  /** How long the platform must stay healthy after the traffic switch before legacy may be retired. */
   readonly watch: Duration;
-  /** Of the ways to see how it goes, between two looks. */
+  /** Interval at which the watch step polls the guardian's entries. */
   readonly watchEvery: Duration;
-  /** A guardian that wrote nothing for so long watches nothing. */
+  /** The guardian counts as down once it has written no entry for this long. */
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
-  /** A trigger that is inconclusive for longer has no data: its window would have filled, even after a failover. */
+  /**
+   * How long a trigger may stay inconclusive before it is considered to have no data. Its window would have filled by
+   * then, even after a failover.
+   */
   readonly triggersJudgedWithin: Duration;
   /** Longest planned downtime of one step that stops or starts a worker. */
   readonly handoverDowntime: Duration;
-  /** Real requests that must land on the side. */
+  /** Number of test requests sent through the gateways to verify a traffic switch. */
   readonly trafficRequests: number;
   readonly commands: Commands;
 }
 
-/** As they are typed in this environment. */
+/** Command lines to suggest to the operator, written for the selected environment. */
 export interface Commands {
   readonly plan: string;
   readonly run: string;
@@ -48,10 +57,10 @@ export interface Commands {
   readonly coverage: string;
   readonly backfill: string;
   readonly sections: string;
-  /** Of a stack. */
+  /** Returns the command that shows a stack's pending changes. */
   diff(stack: string): string;
   deploy(stack: string): string;
-  /** On the legacy host: which worker runs there. */
+  /** The command that shows which worker runs on the legacy host. */
   readonly seeLegacyWorker: string;
 }
 

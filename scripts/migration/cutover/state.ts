@@ -1,4 +1,4 @@
-/** What the ledger's entries say about a cutover. Pure. */
+/** Derives a cutover's state by replaying its ledger entries. Performs no I/O. */
 import type { Entry, Facts, Plan } from "./entry";
 
 export interface Stop {
@@ -10,26 +10,29 @@ export interface Stop {
 }
 
 export interface LedgerState {
-  /** The newest; undefined before the first. */
+  /** The latest plan, or undefined if none is recorded. */
   readonly plan: Plan | undefined;
-  /** Whether that plan came to its end. */
+  /** Whether the latest plan ran to completion. */
   readonly finished: boolean;
-  /** Steps that passed, or that an operator accepted, since this direction was taken: a plan that continues another one does not repeat them. */
+  /**
+   * Steps that passed or were accepted since the current cutover or rollback began, across all of its plans. A plan
+   * that resumes it skips the changes among them.
+   */
   readonly passed: ReadonlySet<string>;
-  /** Those of the newest plan alone. */
+  /** Steps that passed or were accepted under the latest plan only. */
   readonly passedInPlan: ReadonlySet<string>;
-  /** Steps of that plan that were begun and have not ended: their process was stopped in the middle. */
+  /** Steps of the latest plan that started but have no result, as when their process was killed. */
   readonly broken: ReadonlySet<string>;
   /**
-   * Steps of any plan that were begun since this direction was taken, and have not ended since: a plan that continues another one
-   * finds what they began.
+   * Steps that started but have no result, across all plans of the current cutover or rollback. A plan that resumes it
+   * may find their changes partly applied.
    */
   readonly midway: ReadonlySet<string>;
-  /** Why the cutover stopped; undefined while it may go on. */
+  /** The gate or trigger that stopped the cutover, or undefined if none did. */
   readonly stop: Stop | undefined;
-  /** Steps of any forward plan since the last finished roll-back that were begun: what a roll-back may find changed. */
+  /** Forward steps started since the last finished rollback. A rollback may have to revert their changes. */
   readonly begunForward: ReadonlySet<string>;
-  /** The newest facts of each step since the way forward began: a roll-back knows those of the way forward. */
+  /** Each step's latest facts since the forward cutover began. A rollback can still read the forward steps' facts. */
   readonly facts: ReadonlyMap<string, Facts>;
 }
 
@@ -48,7 +51,7 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
       case "plan":
         if (plan?.direction !== body.plan.direction || finished) {
           [passed, midway] = [new Set(), new Set()];
-          // A cutover that begins anew is watched anew.
+          // A new cutover discards the previous one's facts, so that its watch period starts from zero.
           if (body.plan.direction === "forward") facts.clear();
         }
         ({ plan } = body);

@@ -1,37 +1,52 @@
-/** What a step of the cutover is. Each may be performed again after it broke off anywhere: it looks first, and changes what is not so yet. */
+/**
+ * The interface of a cutover step. Steps are idempotent: each inspects the current state and changes only what is still
+ * needed, so it can be rerun after an interruption at any point.
+ */
 import type { Duration } from "../../../contracts/units";
 import type { Outcome } from "../../command/outcome";
 import type { DowntimeClaim } from "../downtime";
 import type { Facts } from "./entry";
 import type { StepText } from "../../procedure/step";
 
-/** check: looks alone, and is looked at again whenever a step after it is still to be done. change: makes something so, and proves it. */
+/**
+ * A "check" step is read-only, and a resumed run repeats it unless a later change has started. A "change" step makes a
+ * change and verifies it.
+ */
 export type StepKind = "check" | "change";
 
 export type StepOutcome = Outcome & { readonly facts?: Facts };
 
-/** Marks the outcome of a change step that changed nothing, so that it leaves no claim. */
+/** Marks the outcome of a change step that changed nothing, so that the step does not keep the cutover's claim held. */
 export const markUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
 
 export interface Step<World, Id extends string = string> extends StepText {
   readonly id: Id;
   readonly kind: StepKind;
-  /** Whether an operator may go on after "inconclusive". @default false: what it proves is what the steps after it rely on */
+  /**
+   * Whether an operator may override an inconclusive verdict with `--accept`.
+   * @default false, because later steps rely on what the step verifies
+   */
   readonly acceptable?: boolean;
-  /** For how long the step may have the worker stopped on purpose. @default the worker should run, and the guardian pages if not */
+  /**
+   * Maximum time for which the step may deliberately keep the worker stopped.
+   * @default none: the guardian pages if the worker is down
+   */
   readonly downtime?: Duration;
-  /** The step only returns legacy to its normal state, so by itself it leaves nothing half done. @default false */
+  /**
+   * Whether the step only returns legacy to its normal state, and so cannot by itself leave a cutover half done.
+   * @default false
+   */
   readonly restoresLegacy?: boolean;
   perform(context: StepContext<World>): Promise<StepOutcome>;
 }
 
 export interface StepContext<World> {
   readonly world: World;
-  /** For a step that declares its own downtime. */
+  /** The cutover's claim, for a step that declares planned downtime itself. */
   readonly claim?: DowntimeClaim;
-  /** The newest facts of another step; undefined when it never ended. */
+  /** Returns the facts that a step last recorded, or undefined if it has no result yet. */
   fact(step: string): Facts | undefined;
-  /** One line for the operator. */
+  /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;
 }

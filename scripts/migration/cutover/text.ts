@@ -1,4 +1,4 @@
-/** What a cutover says to people: plans, ends of runs, and how it stands. Pure. */
+/** Formats a cutover's plans, run results and status for the terminal. Performs no I/O. */
 import type { Direction, Entry, Plan } from "./entry";
 import type { Execution } from "./procedure";
 import type { Planned } from "./planner";
@@ -11,7 +11,7 @@ import type { CutoverWorld } from "./world";
 type PlanOf = Extract<Planned, { plan: Plan }>;
 type CutoverStep = Step<CutoverWorld>;
 
-/** As much of a hash as names it. */
+/** Abbreviates a hash for display. */
 const short = (hash: string): string => hash.slice(0, 12);
 const wayOf = (direction: Direction): string => (direction === "forward" ? "cutover to Nomad" : "rollback to legacy");
 
@@ -73,14 +73,17 @@ export function formatExecution(
   }
 }
 
-/** "none": never begun. "open": begun, and nothing stops it. "stopped": a gate or a trigger did. "done": forward to its end. "back": rolled back. */
+/**
+ * A cutover's overall state: "none" (not started), "open" (in progress), "stopped" (by a gate or trigger), "done"
+ * (completed) or "back" (rolled back).
+ */
 export type CutoverState = "none" | "open" | "stopped" | "done" | "back";
 
 export interface CutoverStatus {
   readonly state: CutoverState;
   readonly direction: Direction | undefined;
   readonly plan: string | undefined;
-  /** Of the newest plan's way, in order. */
+  /** The steps in the latest plan's direction, in execution order, each with its state. */
   readonly steps: readonly {
     readonly step: string;
     readonly title: string;

@@ -1,4 +1,4 @@
-/** What each roll-back trigger counts, for people. */
+/** Describes what each rollback trigger measures, for the runbook. */
 import type { Environment } from "../../../environments/schema";
 
 export const TRIGGER_SENTENCES: Readonly<Record<keyof Environment["cutover"]["rollback"], string>> = {

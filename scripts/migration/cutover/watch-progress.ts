@@ -1,26 +1,29 @@
-/** How much of the watch the guardian's entries prove. Pure. */
+/** Computes from the guardian's entries how much healthy time the cutover's watch has accumulated. Performs no I/O. */
 import { Duration } from "../../../contracts/units";
 import { judgements, type GuardianEntry } from "./guardian";
 
-/** A failover takes up to 45 s (LONGEST_GAP); the rest is for the new worker's first rows and the guardian's next round. */
+/**
+ * Worker downtime that the watch tolerates. A failover takes up to 45 s (LONGEST_GAP); the rest covers the new worker's
+ * first rows and the guardian's next check.
+ */
 export const FAILOVER_BUDGET = Duration.minutes(2);
-/** Gaps within this window add up, so a crash loop of short gaps exceeds the budget too. */
+/** Outages within this window add up, so a crash loop of short outages also exceeds the failover budget. */
 export const BUDGET_WINDOW = Duration.hours(1);
 export const BUDGET_TEXT = `${FAILOVER_BUDGET} in any ${BUDGET_WINDOW}`;
 
 const TRADING = "trading";
 const NOT_JUDGED = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
-/** Times are milliseconds since the epoch. */
+/** The state of the cutover's watch. Timestamps are milliseconds since the epoch. */
 export interface WatchProgress {
-  /** Time in which ingestion and every trigger passed, since the last breach. */
+  /** Time during which ingestion and every trigger passed, since the failover budget was last exceeded. */
   readonly healthyMs: number;
   /** The last time the failover budget was exceeded. */
   readonly breach:
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
-  /** What does not pass now, each as "<name>: <reason>". */
+  /** The checks that currently do not pass, each as "<name>: <reason>". */
   readonly pending: readonly string[];
-  /** The running guardian is of a release that does not judge trading. */
+  /** Whether the running guardian is from an older release that records no "trading" verdict. */
   readonly outdatedGuardian: boolean;
 }
 
@@ -29,7 +32,10 @@ interface Span {
   readonly to: number;
 }
 
-/** @param entries in any order; those before `from` only establish the verdicts at that time */
+/**
+ * Measures the healthy time and the failover budget breaches between `from` and `to`.
+ * @param entries in any order; those before `from` only establish the verdicts at that time
+ */
 export function measureWatch(
   entries: readonly GuardianEntry[],
   { from, to }: Span,
@@ -80,8 +86,9 @@ export function measureWatch(
 }
 
 /**
- * Only its next entry proves that the guardian kept running. Before a restart, and after the newest entry, it may have been
- * down, so a verdict counts for no longer than a gap that the budget allows anyway.
+ * Returns how much of a span an entry's verdict covers. Only a following entry proves that the guardian kept running.
+ * It may have been down before a restart or after its newest entry, so there a verdict counts for at most the failover
+ * budget.
  */
 function provenMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: Span): number {
   if (next && next.kind !== "start") return to - from;

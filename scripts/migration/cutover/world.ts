@@ -1,4 +1,7 @@
-/** What a cutover sees and changes: an interface to the real machines, or to memory in tests. Looking changes nothing; every change may be repeated. */
+/**
+ * Interfaces to the systems that a cutover inspects and changes. Tests implement them in memory. Queries have no side
+ * effects, and every change is idempotent.
+ */
 import type { Outcome } from "../../command/outcome";
 import type { GiveResult } from "../../worker/give";
 import type { Side } from "../../systems/sides";
@@ -10,27 +13,33 @@ export const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
 export type LegacyProcess = (typeof LEGACY_PROCESSES)[number];
 
 export interface LegacyWorkerStatus {
-  /** Whether the pid file names the lease's program, under which the worker runs or waits. */
+  /** Whether the pid file names the lease wrapper, which runs the worker or waits for the lease. */
   readonly underLease: boolean;
-  /** "process 4711 (bun run src/jobs/worker.ts)" of the pid file; undefined when it is not alive. */
+  /**
+   * The process in the pid file, such as "process 4711 (bun run src/jobs/worker.ts)", or undefined if it is not
+   * running.
+   */
   readonly running: string | undefined;
-  /** Whether that process is the worker, and not another program that has its pid since. */
+  /** Whether the process in the pid file is the worker, and not another program that has reused its pid. */
   readonly ours: boolean;
-  /** The same program of the same checkout, which no pid file names. */
+  /** Other worker processes that run from the same checkout but are not in the pid file. */
   readonly strangers: readonly string[];
 }
 
-/** The legacy host. Every method throws when the host cannot be reached. */
+/** Controls the app's processes on the legacy host. Every method throws if the host is unreachable. */
 export interface Legacy {
   worker(): Promise<LegacyWorkerStatus>;
   /**
-   * Ends the process that the pid file names, once its identity is checked; returns when it is gone.
-   * @throws Error when the pid is another program's, or the process does not end
+   * Verifies the identity of the process in the pid file, stops it, and waits until it has exited.
+   * @throws Error if the pid belongs to another program, or the process does not exit
    */
   stop(process: LegacyProcess): Promise<void>;
-  /** Starts the process unless it runs. @throws Error when it is not there afterwards */
+  /**
+   * Starts the process unless it is already running.
+   * @throws Error if it is not running afterwards
+   */
   start(process: LegacyProcess): Promise<void>;
-  /** CONVEX_URL in the environment of each process that runs; "unknown" where the host does not show it. */
+  /** Returns the CONVEX_URL of each running process, or "unknown" if the process's environment cannot be read. */
   convexUrls(): Promise<ReadonlyMap<string, string>>;
 }
 
@@ -40,35 +49,44 @@ export interface Switches {
   readonly sections: string | undefined;
 }
 
-/** Who may run the worker, as the lease shows it. */
+/** Reads and changes which side may run the worker. */
 export interface WorkerLease {
-  /** Side whose worker holds the lease; "other" when nothing says which; undefined when the lease is free. */
+  /**
+   * Returns the side whose worker holds the lease, "other" if the holder's side is unknown, or undefined if the lease
+   * is free.
+   */
   holder(): Promise<Side | "other" | undefined>;
-  /** Sets the owner by check-and-set, and waits until that side's worker has the lease. */
+  /** Sets the worker's owner by check-and-set, and waits until that side's worker holds the lease. */
   give(to: Side, options: { readonly legacyWorkerStopped: boolean }, signal: AbortSignal): Promise<GiveResult>;
-  /** Sets the owner alone: for a side whose worker takes no lease. @throws Error when another client sets it at the same moment */
+  /**
+   * Sets the worker's owner without waiting for the lease, for a side whose worker does not use it.
+   * @throws Error if another client sets the owner concurrently
+   */
   assign(to: Side): Promise<void>;
-  /** Takes the worker away from its holder: returns once the lease is free, or throws. */
+  /**
+   * Clears the worker's owner, and waits until the lease is free.
+   * @throws Error if the lease is not released
+   */
   giveToNobody(signal: AbortSignal): Promise<void>;
 }
 
-/** A running worker, by any evidence of it. */
+/** A worker found in a machine's process list. */
 export interface WorkerProcess {
   readonly side: Side;
-  /** "server-1, allocation 8a3f" or "legacy, process 4711". */
+  /** The worker's location, such as "server-1, allocation 8a3f" or "legacy, process 4711". */
   readonly where: string;
-  /** Connections to the exchange that its processes hold; undefined when they cannot be seen. */
+  /** Number of connections that the worker's processes have to the exchange, or undefined if they cannot be listed. */
   readonly exchangeSockets: number | undefined;
 }
 
-/** Workers by the processes of every machine. */
+/** The workers found in the process lists of all machines. */
 export interface Workers {
   readonly seen: readonly WorkerProcess[];
-  /** Machines that could not be looked at, with why: what runs there is not known. */
+  /** Machines that could not be inspected, each with the reason. They may be running a worker. */
   readonly hidden: readonly string[];
 }
 
-/** Real requests through the gateway's public addresses. */
+/** Results of test requests sent through the gateways. */
 export interface TrafficStatus {
   readonly requests: number;
   readonly failed: number;
@@ -76,13 +94,19 @@ export interface TrafficStatus {
 }
 
 export interface GuardianStatus {
-  /** Its verdict over all triggers as it stands; undefined when it never wrote one. */
+  /** The guardian's current verdict across all triggers, or undefined if it has written no entry. */
   readonly verdict: string | undefined;
-  /** ISO: from then until now no trigger failed and it was never silent for longer than it may be. Undefined while one fails, or it is silent. */
+  /**
+   * ISO 8601 time since which no trigger has failed and the guardian has written entries regularly. Undefined while a
+   * trigger fails or the guardian is silent.
+   */
   readonly wellSince: string | undefined;
-  /** Age of its newest entry, seconds: a guardian that is silent watches nothing. Infinity when there is none. */
+  /**
+   * Seconds since the guardian's newest entry, or Infinity if there is none. While the guardian is silent, the platform
+   * is unmonitored.
+   */
   readonly silentFor: number;
-  /** What fails, a sentence each, as it judged last. */
+  /** The triggers whose latest verdict is "fail", each as "<trigger>: <reason>". */
   readonly failing: readonly string[];
 }
 
@@ -90,32 +114,35 @@ export interface CutoverWorld {
   readonly legacy: Legacy;
   readonly lease: WorkerLease;
   switches(): Promise<Switches>;
-  /** By check-and-set against the value that was seen. @throws Error when another client set it meanwhile */
+  /**
+   * Sets a switch in Consul, by check-and-set against the value just read.
+   * @throws Error if another client changed it in between
+   */
   setSwitch(name: "traffic" | "sections", to: string): Promise<void>;
-  /** `gvfx doctor`. */
+  /** Runs the checks of `gvfx doctor` and the cutover's own preflight checks. */
   doctor(signal: AbortSignal): Promise<Outcome>;
-  /** By stack: whether a plan is empty, or why there is none. */
+  /** Runs `terraform plan` for each stack, and returns whether the plan is empty or why planning failed. */
   plans(signal: AbortSignal): Promise<ReadonlyMap<string, "empty" | "changes" | { readonly problem: string }>>;
-  /** The Convex that Nomad's services use, as legacy reaches it. */
+  /** URL at which the legacy host reaches the platform's Convex. */
   readonly convexUrl: string;
-  /** The data move's evidence: that it passed, and the snapshot that was kept of it. */
+  /** Returns the data move's recorded verdict, and the local path of its snapshot. */
   dataMove(): Promise<{ readonly verdict: string | undefined; readonly snapshot: string | undefined }>;
-  /** Whether that snapshot is there and whole. */
+  /** Returns whether the snapshot file exists and passes validation. */
   snapshotKept(path: string): Promise<boolean>;
   smoke(side: Side, signal: AbortSignal): Promise<Outcome>;
   coverage(signal: AbortSignal): Promise<Outcome>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
   workers(): Promise<Workers>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficStatus>;
-  /** Whether every live feed has recent rows and new ones arrive, read from the platform's database. */
+  /** Checks in the platform's database that every live feed has recent rows, and that new rows arrive. */
   freshData(signal: AbortSignal): Promise<Outcome>;
-  /** The guardian's entries from `since` on, and the newest one before. */
+  /** Returns the guardian's entries from `since` onwards, and the last entry before that time. */
   guardianEntries(since: Date): Promise<readonly GuardianEntry[]>;
-  /** The roll-back triggers, judged now. */
+  /** Evaluates the rollback triggers from the guardian's latest entries. */
   triggers(): Promise<Outcome>;
-  /** Takes the data back to what legacy had: `gvfx data move --undo`. */
+  /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
   dataBack(signal: AbortSignal, claim?: DowntimeClaim): Promise<StepOutcome>;
-  /** Evidence of the gate "watch", which Terraform reads before legacy is retired. */
+  /** Records the verdict of the "watch" gate in Consul. Terraform reads it before legacy is retired. */
   recordWatch(verdict: "pass" | "none"): Promise<void>;
   readonly clock: { now(): Date; wait(ms: number, signal: AbortSignal): Promise<void> };
 }

@@ -1,8 +1,8 @@
 /**
- * `npm run bench:move -- 477MiB`: how long the data move halts trading. Needs a lab whose worker is legacy's
- * (`npm run lab -- --owner legacy`), and replaces that lab's data. Fills legacy's Convex with a data set of the given
- * size, runs `gvfx data move` as its runbook says, and prints the estimated and the measured halt.
- * A second size adds that much to legacy's Postgres. A previous move in that lab is undone first.
+ * `npm run bench:move -- 477MiB` measures how long the data move halts trading. It needs a lab in which legacy owns the
+ * worker (`npm run lab -- --owner legacy`), and replaces that lab's data. It undoes any previous move, fills legacy's
+ * Convex with a data set of the given size, runs `gvfx data move` as the runbook describes, and prints the estimated
+ * and the measured halt. An optional second size adds that much data to legacy's Postgres.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, loadavg, tmpdir, totalmem } from "node:os";
@@ -15,9 +15,9 @@ import type { HaltEstimate } from "./estimate";
 import type { MoveStatus } from "./text";
 import { run } from "../../systems/run";
 
-/** Most of the app's data is market data; the rest is model artefacts. */
+/** Fraction of the data set's bytes that are stored files (model artefacts). Most of the app's data is market data. */
 const FILE_SHARE = 0.25;
-/** A row of bingx_trades on disk. */
+/** Size on disk of one row of `bingx_trades`. */
 const TRADE_BYTES = 117;
 
 /** Runs `gvfx data ...` in the lab, never in the environment that the shell has selected. */
@@ -36,7 +36,7 @@ async function undoPreviousMove(): Promise<void> {
   if (previous && previous.state !== "undone") await gvfxData(["move", "undo", "--give-up-new-writes"]);
 }
 
-/** @returns what legacy's Convex now holds, in words */
+/** Replaces the data in legacy's Convex with a generated data set, and returns a description of it. */
 async function fillConvex(size: Size): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-bench-move-"));
   try {
@@ -55,7 +55,7 @@ async function fillConvex(size: Size): Promise<string> {
   }
 }
 
-/** Replaces a table of trades in legacy's Postgres. @returns its size, in words */
+/** Recreates a table of generated trades in legacy's Postgres, and returns a description of its size. */
 async function fillPostgres(size: Size): Promise<string> {
   const rows = Math.round(size.bytes / TRADE_BYTES);
   const { host, port, database } = loadEnvironment("lab").dataMove.timescale!;
@@ -72,7 +72,10 @@ async function fillPostgres(size: Size): Promise<string> {
   return `${(Number(output) / 1e9).toFixed(2)} GB: ${rows} rows`;
 }
 
-/** @param planned the dry run's estimate */
+/**
+ * Prints a table of the measured and estimated seconds per step.
+ * @param planned the dry run's estimate
+ */
 function printHalt({ steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus, planned: HaltEstimate | null): void {
   const estimates = [planned, estimate];
   const cells = (...seconds: readonly (number | undefined)[]): string[] => seconds.map((it) => it?.toFixed(0) ?? "");

@@ -1,4 +1,7 @@
-/** `gvfx data move`: the data goes from legacy's Convex to the platform's, and the legacy processes with it. */
+/**
+ * `gvfx data move`: copies the data from legacy's Convex to the platform's, and points the legacy processes at the
+ * copy.
+ */
 import { randomUUID } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -28,9 +31,15 @@ import { moveStatus, formatFreeze, formatStatus } from "./text";
 import type { World } from "./world";
 
 export interface MoveDependencies extends CommandIo {
-  /** @default the environment's machines */
+  /**
+   * Creates the clients that a move uses. Tests replace it.
+   * @default connects to the environment's machines
+   */
   readonly world?: (connection: Connection, access: MoveAccess) => Promise<World>;
-  /** Where moves are kept. @default .gvfx/<environment>/data/move */
+  /**
+   * Returns the local folder that stores the moves' journals and snapshots.
+   * @default .gvfx/<environment>/data/move
+   */
   readonly folder?: (env: Environment) => string;
 }
 
@@ -48,7 +57,7 @@ interface UndoFlags {
   readonly tradingHaltedByHand: boolean;
 }
 
-/** This machine's folder of moves, locked by this process, and a way to open the world. */
+/** The local folder of data moves, locked by this process, and a function that connects to the environment. */
 interface LockedMoves {
   readonly folder: string;
   readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<World>;
@@ -64,7 +73,9 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     },
   });
 
-  /** Locks this machine's journals before one of them is chosen. */
+  /**
+   * Runs `work` while holding the lock on the local folder of moves, so that a journal is selected only under the lock.
+   */
   const withMovesLocked = async (
     { env, connection, variables, progress, say, signal }: CommandContext,
     appSource: string | undefined,
@@ -82,7 +93,10 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     return withLocks({ mutex: () => ({ release: lockMoves(folder) }) }, () => work({ folder, open }));
   };
 
-  /** Runs or undoes a move, then shows its status, also after an error: an operator must see whether legacy is stopped. */
+  /**
+   * Runs or undoes a move, then prints its status. The status is also printed after an error, because the operator must
+   * know whether legacy is stopped.
+   */
   const runAndReport = async (
     { json, write, logError, now }: CommandContext,
     mover: MoveRunOptions,
@@ -100,7 +114,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       if (!json) logError(`Stopped: ${mover.signal.aborted ? "interrupted" : explain(error)}`);
       printStatus(error);
       if (mover.signal.aborted) return EXIT.interrupted;
-      // A conflicting claim is no failed check of the move, and was released with exit code 2.
+      // A conflicting claim is not a failed check of the move: it keeps exit code 2, as in earlier releases.
       return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
     }
     printStatus();
@@ -194,7 +208,10 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ),
     );
 
-  /** A move continues with the options that it was begun with: a new one would be ignored, or count for the remaining steps only. */
+  /**
+   * Refuses options that the move was not started with: on a resume, they would be ignored or apply only to the
+   * remaining steps.
+   */
   const requireSameOptions = (
     flags: Flags,
     begun: MoveOptions,
@@ -339,7 +356,7 @@ const optionsOf = ({ replaceEverything, appCannotTrade, acceptMixedNumbers }: Fl
   app: app.name,
 });
 
-/** Kept beside the journal, for operators without access to Consul. */
+/** Saves a copy of the move's evidence record next to its journal, for operators without access to Consul. */
 function saveRecord(folder: string, record: string | undefined): void {
   if (record === undefined) return;
   mkdirSync(folder, { recursive: true, mode: 0o700 });

@@ -1,20 +1,32 @@
-/** How long each step of a move may keep the worker stopped before the guardian pages. */
+/** Computes how long each step of a data move may keep the worker stopped before the guardian pages. */
 import { Duration } from "../../../contracts/units";
 import type { Downtime } from "../../procedure/step";
 import { latestEstimate } from "./measurements";
 import { PLAN } from "./plan";
 import type { Step, StepContext } from "./step";
 
-/** Covers stopping or starting both processes over SSH, and any data step on a small database. */
+/**
+ * Minimum downtime allowed per step. Covers stopping or starting the worker and the API over SSH, and any data step on
+ * a small database.
+ */
 const BASE = Duration.minutes(10);
-/** An import also builds indexes, so it takes several times as long as the trial export. */
+/**
+ * Downtime allowed per step, as a multiple of the trial export's duration. An import also builds indexes, so it takes
+ * several times as long as an export.
+ */
 const TRIAL_EXPORTS = 10;
-/** The trial export says nothing about the Postgres copy, or about an import that an earlier move found slow. */
+/**
+ * Downtime allowed per step, as a multiple of its estimated duration. Covers what the trial export cannot predict: the
+ * Postgres copy, and an import that was slow in an earlier move.
+ */
 const ESTIMATES = 3;
 
 const indexOf = (id: Step["id"]): number => PLAN.findIndex((step) => step.id === id);
 
-/** Also bounds the step's undo. @returns undefined outside the span from the worker's stop to its first write */
+/**
+ * Returns the downtime allowed for a step or its undo. Returns undefined for steps before the worker stops or after its
+ * first new write.
+ */
 export function downtimeOf({ id }: Step, { settings, maybe }: StepContext, reason: string): Downtime | undefined {
   if (indexOf(id) < indexOf("stop") || indexOf(id) > indexOf("writing")) return undefined;
   if (id === "writing") return { reason, atMost: settings.writesWithin };

@@ -1,19 +1,22 @@
-/** Edits env files: changes the values of some keys, and keeps comments, order and line ends. */
+/** Edits values in env files, preserving comments, line order and line endings. */
 
 const assignment = (key: string): RegExp => new RegExp(`^([ \\t]*(?:export[ \\t]+)?${key}=)([^\\r\\n]*)`, "gm");
 
-/** Single quotes: a shell expands nothing in them, and bun's own reader takes them too. */
+/**
+ * Quotes a value if necessary. Uses single quotes, which prevent shell expansion and which Bun's env parser also
+ * accepts.
+ */
 const quoted = (value: string): string =>
   /^[A-Za-z0-9_.:/@%+,-]*$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
 
-/** Whether a file sets a key (a line that is commented out does not). */
+/** Returns whether an env file's text assigns `key`. Commented-out lines do not count. */
 export function setsKey(text: string, key: string): boolean {
   return assignment(key).test(text);
 }
 
 /**
- * The text with other values for keys that it sets; keys that it does not set are left out.
- * Of a key that is set twice, both change: which one counts depends on the reader.
+ * Replaces the values of existing keys in an env file's text, without adding missing keys. All assignments of a
+ * duplicated key are changed, because parsers differ in which one they use.
  */
 export function withValues(text: string, values: Readonly<Record<string, string>>): string {
   return Object.entries(values).reduce(
@@ -23,9 +26,8 @@ export function withValues(text: string, values: Readonly<Record<string, string>
 }
 
 /**
- * The text with the assignments of some keys as another text has them, one by one.
- * All other changes to the text stay.
- * @throws Error when their numbers differ: they cannot be matched then
+ * Restores the assignments of `keys` from `original`, matching them in order, and keeps all other edits to `text`.
+ * @throws Error if the two texts assign a key a different number of times
  */
 export function withAssignmentsOf(text: string, original: string, keys: readonly string[]): string {
   return keys.reduce((edited, key) => {

@@ -1,4 +1,4 @@
-/** The estimate of a move's trading halt, for people. */
+/** Formats the estimate of a data move's trading halt for the terminal. */
 import { formatElapsed, formatTable } from "../../command/format";
 import type { HaltEstimate, StepEstimate } from "./estimate";
 import type { MoveSettings } from "./step";

@@ -1,47 +1,58 @@
-/** Estimates how long a move halts trading, from the size of the data and the best rates that are known. Pure. */
+/**
+ * Estimates how long a data move halts trading, from the data's size and the best available transfer rates. Performs no
+ * I/O.
+ */
 import type { Duration } from "../../../contracts/units";
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
 
 /** Uncompressed bytes that a move copies. */
 export interface DataSize {
-  /** Documents and stored files. */
+  /** Size of Convex's documents and stored files. */
   readonly convexBytes: number;
-  /** The database of TIMESCALE_URL, without indexes; 0 when it is not moved. */
+  /** Size of the TIMESCALE_URL database without indexes, or 0 if it is not moved. */
   readonly postgresBytes: number;
 }
 
-/** The steps whose time follows the size of the data. */
+/** The steps whose duration depends on the size of the data. */
 export const DATA_STEPS = ["export", "import", "validate", "compare", "timescale", "evidence"] as const;
 export type DataStep = (typeof DATA_STEPS)[number];
 
-/** What one move has measured on this system. */
+/** The data size and step durations that one move measured in this environment. */
 export interface Measurement {
   readonly move: string;
   readonly size: DataSize;
-  /** `trial` is one export of legacy's Convex. */
+  /** Duration of each step. `trial` is one export of legacy's Convex. */
   readonly seconds: Readonly<Partial<Record<DataStep | "trial", number>>>;
 }
 
 export interface StepEstimate {
   readonly step: DataStep;
   readonly seconds: number;
-  /** `move`: this step of an earlier move. `trial`: a trial export, and reference rates for the rest of the step. */
+  /**
+   * The estimate's source: the same step in an earlier move ("move"), a trial export plus reference rates for the rest
+   * of the step ("trial"), or reference rates only ("reference").
+   */
   readonly basis: "move" | "trial" | "reference";
-  /** The move that measured it. */
+  /** Id of the move whose measurement the estimate is based on. */
   readonly measuredBy?: string;
 }
 
 export interface HaltEstimate {
-  /** From the kill switch on until it is as it was, if no order is open and the worker writes as soon as it starts. */
+  /**
+   * Time from enabling the kill switch to restoring it, assuming that no order is open and the worker writes as soon as
+   * it starts.
+   */
   readonly seconds: number;
   readonly size: DataSize;
   readonly steps: readonly StepEstimate[];
-  /** The part that does not depend on the data. */
+  /** The part of `seconds` that does not depend on the data's size. */
   readonly fixedSeconds: number;
 }
 
 const GB = 1e9;
-/** Reference rates in seconds per GB, from `npm run bench:move` on two cores, where Convex is a double. */
+/**
+ * Reference rates in seconds per GB, measured with `npm run bench:move` on two cores against a test double of Convex.
+ */
 const EXPORT_SECONDS_PER_GB = 40;
 const REFERENCE: Readonly<Record<DataStep, { exports: number; convex: number; postgres: number }>> = {
   export: { exports: 1, convex: 25, postgres: 0 },
@@ -51,15 +62,21 @@ const REFERENCE: Readonly<Record<DataStep, { exports: number; convex: number; po
   timescale: { exports: 0, convex: 0, postgres: 120 },
   evidence: { exports: 1, convex: 55, postgres: 45 },
 };
-/** Setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
+/** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
 const PROCESS_SECONDS = 30;
-/** A measurement of much less data is mostly start-up time, which would be multiplied too. */
+/**
+ * Largest factor by which a measurement is scaled up. A measurement of much less data is mostly startup time, which
+ * would be multiplied too.
+ */
 const MAX_SCALE = 10;
 
 export const snapshotBytes = (tables: readonly SnapshotTable[], files: SnapshotFiles | null | undefined): number =>
   tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
 
-/** @param measurements the newest first */
+/**
+ * Estimates the duration of the trading halt, in total and per step.
+ * @param measurements of earlier moves, newest first
+ */
 export function estimateHalt(size: DataSize, quietFor: Duration, measurements: readonly Measurement[]): HaltEstimate {
   const steps = DATA_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
@@ -84,7 +101,10 @@ function referenceSeconds(step: DataStep, { convexBytes, postgresBytes }: DataSi
   return exports * exportSeconds + (convex * convexBytes + postgres * postgresBytes) / GB;
 }
 
-/** The newest usable measurement of a step, scaled to `size`. @param work grows with the size as the step's time does */
+/**
+ * Scales the newest usable measurement of a step to `size`.
+ * @param work returns a value proportional to the step's duration for a given size
+ */
 function scaleMeasurement(
   step: keyof Measurement["seconds"],
   size: DataSize,

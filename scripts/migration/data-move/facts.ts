@@ -1,10 +1,13 @@
-/** What each step leaves in the journal for the steps after it, for the undo and for the record. Never a secret. */
+/**
+ * The results that each step of a data move stores in the journal, for later steps, the undo and the evidence record.
+ * They must not contain secrets.
+ */
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
 import type { KillSwitch } from "../../systems/app/trading";
 import type { Writer } from "../../systems/legacy/types";
 import type { HaltEstimate } from "./estimate";
 
-/** A file of the legacy checkout, and which of the keys that this move changes it sets. */
+/** An env file in the legacy checkout, and the keys in it that the move changes. */
 export interface EnvFile {
   readonly path: string;
   readonly keys: readonly string[];
@@ -12,26 +15,28 @@ export interface EnvFile {
 
 export interface Facts {
   readonly preflight: {
-    /** Writers that ran, and so run again afterwards. */
+    /** The legacy processes that were running before the move, and are restarted after it. */
     readonly running: readonly Writer[];
-    /** Files that set CONVEX_URL, or TIMESCALE_URL where its database moves too; the one that counts first. */
+    /** Env files that set CONVEX_URL, or TIMESCALE_URL if that database is moved too. Highest precedence first. */
     readonly envFiles: readonly EnvFile[];
-    /** Rows that the target had. */
+    /** Number of rows in the platform's Convex before the move. */
     readonly targetRows: number;
-    /** Names of Convex's environment variables that the target lacks. */
+    /** Names of the environment variables that legacy's Convex has and the platform's lacks. */
     readonly variables: readonly string[];
-    /** What the gate said before this move. */
+    /** The "data-move" gate's verdict and record in Consul before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
-    /** Continuous aggregates and policies of Timescale, which are not moved. */
+    /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
-    /** Left out when the size of the data could not be read. */
+    /** The estimated trading halt. Omitted if the data's size could not be read. */
     readonly estimate?: HaltEstimate;
   };
-  /** How long an export of legacy's Convex takes, and the estimate that follows from that. */
+  /** Duration of a trial export of legacy's Convex, and the halt estimate derived from it. */
   readonly trial: { readonly seconds: number | null; readonly estimate?: HaltEstimate };
   readonly "keep-target": {
-    /** Name of the dump of the platform's database on the legacy host; undefined where it had no table. */
+    /**
+     * File name, on the legacy host, of the dump of the platform's Postgres. Undefined if that database had no tables.
+     */
     readonly database?: string;
     readonly file: string;
     readonly rows: number;

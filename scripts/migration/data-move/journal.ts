@@ -1,4 +1,7 @@
-/** The journal of a move. */
+/**
+ * The journal of a data move: a local JSON Lines file that records each step, so that the move can be resumed or
+ * undone.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isRecord } from "../../command/json";
@@ -7,17 +10,22 @@ import { lockFile } from "../../procedure/lock";
 import type { KillSwitch } from "../../systems/app/trading";
 
 export interface MoveOptions {
-  /** The target's data may be replaced; it is kept in a file. */
+  /** Whether existing data on the platform may be replaced. It is backed up to a file first. */
   readonly replaceEverything: boolean;
-  /** The operator states that the app does not trade, so a kill switch that cannot be read does not matter. */
+  /** Whether the operator has confirmed that the app does not trade, so that an unreadable kill switch is ignored. */
   readonly appCannotTrade: boolean;
-  /** The app writes int64 and floats with a fraction to one field by itself. @default false */
+  /**
+   * Whether the operator has confirmed that the app writes both int64 and fractional values to the same field.
+   * @default false
+   */
   readonly acceptMixedNumbers?: boolean;
-  /** What is deployed, as AppSource names it: a move that is resumed must deploy the same. */
+  /** The `AppSource.name` of the deployed Convex functions. A resumed move must deploy the same source. */
   readonly app: string;
 }
 
-/** One line. `facts` are what a step found or did, as later steps and the undo need it; never a secret. */
+/**
+ * One line of the journal. `facts` holds a step's results for later steps and the undo, and must not contain secrets.
+ */
 export type Entry = { readonly at: string } & (
   | { readonly event: "start"; readonly move: string; readonly environment: string; readonly options: MoveOptions }
   | { readonly event: "begin"; readonly step: string }
@@ -28,14 +36,14 @@ export type Entry = { readonly at: string } & (
   | {
       readonly event: "undo-done";
       readonly step: string;
-      /** The platform's Convex did not answer: what it holds stays there. */ readonly left?: true;
-      /** An operator's emergency stop, which stays on. */ readonly killSwitch?: KillSwitch;
+      /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
+      /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */ readonly killSwitch?: KillSwitch;
     }
   | {
       readonly event: "undo-failed";
       readonly step: string;
       readonly message: string;
-      /** The attempt changed nothing. */ readonly unchanged?: true;
+      /** Set if the failed attempt changed nothing. */ readonly unchanged?: true;
     }
   | { readonly event: "undone" }
   | { readonly event: "finished" }
@@ -45,7 +53,7 @@ export type NewEntry = Unstamped<Entry>;
 
 export interface Journal {
   entries(): readonly Entry[];
-  /** Returns when it is on the disk. */
+  /** Appends an entry, and returns once it is written to disk. */
   append(entry: NewEntry): void;
 }
 
@@ -54,7 +62,10 @@ const FILE = "journal.jsonl";
 export class JournalFile implements Journal {
   private readonly lines: Lines<Entry>;
 
-  /** @throws Error when a line other than the last is damaged */
+  /**
+   * Opens the journal in a move's folder.
+   * @throws Error if any line but the last is corrupt
+   */
   constructor(
     folder: string,
     private readonly now: () => Date = () => new Date(),
@@ -77,10 +88,10 @@ export class JournalFile implements Journal {
   }
 }
 
-/** Where an environment's moves are kept. */
+/** Returns the local folder that stores an environment's data moves, one subfolder per move. */
 export const movesFolder = (environment: string): string => join(".gvfx", environment, "data", "move");
 
-/** Folders of moves, the oldest first: their names are times. */
+/** Returns the ids of the moves in `folder`, oldest first. Each id is a timestamp and the name of a subfolder. */
 export function moves(folder: string): string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder)
@@ -88,13 +99,13 @@ export function moves(folder: string): string[] {
     .sort();
 }
 
-/** "20260101T120000Z": sorts as time goes. */
+/** Returns a move id that sorts chronologically, such as "20260101T120000Z". */
 export const moveId = (now: Date): string => now.toISOString().replace(/[-:]|\.\d+/g, "");
 
 /**
- * Keeps a second `gvfx data move` of the same environment away.
- * @returns a function that ends the lock
- * @throws Error that names the process that has it
+ * Takes a file lock that excludes a second `gvfx data move` for the same environment on this machine.
+ * @returns a function that releases the lock
+ * @throws Error naming the process that holds the lock
  */
 export function lockMoves(folder: string): () => void {
   const path = join(folder, "lock");

@@ -1,4 +1,4 @@
-/** The moves that this machine keeps, and which of them counts. */
+/** Lists the data moves stored on this machine, and selects the latest. */
 import { join } from "node:path";
 import { JournalFile, moves, type Journal } from "./journal";
 import { endedInPreflight, replayJournal } from "./state";
@@ -10,14 +10,14 @@ export interface StoredMove {
   readonly journal: Journal;
 }
 
-/** The newest first. */
+/** Returns the moves stored in `folder`, newest first. */
 export function listStoredMoves(folder: string, now?: () => Date): StoredMove[] {
   return moves(folder)
     .reverse()
     .map((id) => ({ id, folder: join(folder, id), journal: new JournalFile(join(folder, id), now) }));
 }
 
-/** Gives back what moves still hold that are over. */
+/** Releases any claims still held by moves that have ended. */
 export async function releaseEndedMoves(kept: readonly StoredMove[], keys: Pick<Keys, "end">): Promise<void> {
   for (const { id, journal } of kept) {
     const situation = replayJournal(journal.entries());
@@ -26,7 +26,10 @@ export async function releaseEndedMoves(kept: readonly StoredMove[], keys: Pick<
   }
 }
 
-/** The newest; one that was refused, or killed, in its first look has changed nothing, and is none. */
+/**
+ * Returns the newest move that got past its preflight. A move that was refused or killed in the preflight changed
+ * nothing, and is ignored.
+ */
 export function lastMove(kept: readonly StoredMove[]): StoredMove | undefined {
   return kept.find(({ journal }) => !endedInPreflight(replayJournal(journal.entries())));
 }

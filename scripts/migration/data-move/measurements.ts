@@ -1,4 +1,4 @@
-/** What the journals of this machine's moves have measured. */
+/** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
 import { DATA_STEPS, snapshotBytes, type HaltEstimate, type Measurement } from "./estimate";
 import type { Facts } from "./facts";
 import type { Entry } from "./journal";
@@ -10,7 +10,10 @@ export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journa
   return moves.flatMap(({ id, journal }) => measurementOf(id, journal.entries()) ?? []);
 }
 
-/** The trial export's estimate, else the preflight's. Journals of earlier releases have none. */
+/**
+ * Returns the halt estimate of the trial export, or else that of the preflight. Journals from earlier releases have
+ * neither.
+ */
 export function latestEstimate(facts: Partial<Pick<Facts, "preflight" | "trial">>): HaltEstimate | undefined {
   return facts.trial?.estimate ?? facts.preflight?.estimate;
 }
@@ -22,7 +25,7 @@ function measurementOf(move: string, entries: readonly Entry[]): Measurement | u
   const convexBytes = facts.export ? snapshotBytes(facts.export.tables, facts.export.files) : estimated?.convexBytes;
   if (convexBytes === undefined) return undefined;
   const seconds = DATA_STEPS.flatMap((step) => {
-    // A repeated step includes the wait for the operator, or has skipped what its first attempt did.
+    // Ignore a retried step: its duration includes waiting for the operator, or omits work done by the first attempt.
     if (entries.filter((entry) => entry.event === "begin" && entry.step === step).length !== 1) return [];
     const time = times.find((it) => it.step === step);
     return [[step, secondsBetween(time?.began, time?.done)] as const];

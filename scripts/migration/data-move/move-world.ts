@@ -1,4 +1,4 @@
-/** The world of a move in earnest: the environment's machines. */
+/** Connects the data move's `MoveWorld` interface to an environment's real machines. */
 import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -31,16 +31,19 @@ import { timescale } from "./world/timescale";
 const API_TOKEN = "API_TOKEN";
 
 export interface MoveAccess {
-  /** A checkout of the app to deploy from. */
+  /** Path of an app checkout from which to deploy the Convex functions. */
   readonly checkout: string | undefined;
-  /** The app writes int64 and floats with a fraction to one field by itself. */
+  /** Whether the operator has confirmed that the app writes both int64 and fractional values to the same field. */
   readonly acceptMixedNumbers: boolean;
   readonly progress: Progress;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** @throws MissingCredential, or Error when a lab is not up */
+/**
+ * Creates the clients through which the move's steps inspect and change the environment.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
 export async function moveWorld(
   connection: Connection,
   { checkout, acceptMixedNumbers, progress, say, signal }: MoveAccess,
@@ -51,7 +54,7 @@ export async function moveWorld(
   const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: quiet });
   const { legacy, dataMove } = env;
   const host = connectToLegacyHost(connection);
-  /** As the legacy processes have it: the first of their files that sets it. */
+  /** Reads a variable as the legacy processes see it: from the first env file that sets it. */
   const hostValue = async (key: string): Promise<string | undefined> =>
     (await effectiveValues(host, dataMove, [key]))[key];
   const check = checkedSnapshots({ progress, signal, acceptMixedNumbers });
@@ -138,7 +141,7 @@ const CLOCK: Clock = {
   },
 };
 
-/** A first answer is kept: what it says of changes with the move itself. */
+/** Caches the first successful result of `load`, because the move itself changes the values being read. */
 function once<T>(ask: () => Promise<T>): () => Promise<T> {
   let asked: Promise<T> | undefined;
   return () => {
@@ -150,7 +153,7 @@ function once<T>(ask: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** As it is reached from here. */
+/** Translates the alert receiver's URL to one that is reachable from this machine. */
 function alertDestination({ urls }: Connection, destination: string): string {
   const { origin, hostname: address, port } = new URL(destination);
   try {

@@ -1,4 +1,4 @@
-/** The order of a move. */
+/** The steps of a data move, in execution order. */
 import type { Facts } from "./facts";
 import type { Step } from "./step";
 import { closeRuns, compare, exportData, importData, moveTimescale, validate } from "./steps/data";
@@ -14,11 +14,11 @@ export const PLAN: readonly Step<keyof Facts>[] = [
   functions,
   variables,
   announce,
-  // From here on nobody trades,
+  // These steps halt trading.
   noteTrading,
   haltTrading,
   orders,
-  // and from here on nothing is written.
+  // From here on, the legacy worker and API are stopped.
   stop,
   quiet,
   exportData,
@@ -29,7 +29,7 @@ export const PLAN: readonly Step<keyof Facts>[] = [
   closeRuns,
   evidence,
   switchUrl,
-  // From here on going back loses what is written.
+  // From here on, an undo discards new writes.
   start,
   writing,
   resumeTrading,

@@ -1,4 +1,7 @@
-/** A data move and its undo as procedures. The journal and the machines hold the state, so both resume after a kill. */
+/**
+ * Runs a data move or its undo with the procedure runner. All state is in the journal and on the machines, so both can
+ * resume after being killed.
+ */
 import { join } from "node:path";
 import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
@@ -22,18 +25,27 @@ export interface MoveRunOptions {
   readonly world: World;
   readonly settings: MoveSettings;
   readonly journal: Journal;
-  /** The move's own folder. */
+  /** The local folder for this move's journal and snapshots. */
   readonly folder: string;
   readonly progress: Progress;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
-  /** What earlier moves have measured, the newest first. @default none */
+  /**
+   * Measurements from earlier moves, newest first.
+   * @default none
+   */
   readonly measurements?: readonly Measurement[];
-  /** @default that of production */
+  /**
+   * The steps to run. Tests replace them.
+   * @default MOVE_STEPS
+   */
   readonly plan?: readonly Step[];
 }
 
-/** @throws Error of the step that failed, which the journal has too */
+/**
+ * Runs the steps of a data move that are not done yet.
+ * @throws Error from the failed step, which is also recorded in the journal
+ */
 export async function performMove(options: MoveRunOptions): Promise<void> {
   const { journal, plan = PLAN } = options;
   const context = createContext(options);
@@ -43,7 +55,8 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     downtime: downtimeOf(step, context, step.id),
     async run(scope) {
       if (step.id === "preflight") {
-        // The first pass reports problems with Consul beside all others. The second counts: under the claim nothing else can change.
+        // The preflight runs twice. The first run needs no claim, so it reports Consul problems together with all
+        // others. The second is authoritative, because the claim excludes concurrent changes.
         await step.run({ ...context, say: () => undefined });
         await requireClaim(scope);
       }
@@ -52,7 +65,7 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
   });
   await runUnderClaim(options, context.move, {
     deferClaim: true,
-    // Defined when reached: a step's downtime depends on how long the trial export took.
+    // Each step is defined lazily, because its allowed downtime depends on the trial export's duration.
     steps: plan.map((step, index) => () => [defineStep(step, index)]),
     async beforeStep(step, scope) {
       if (step !== "preflight") await requireClaim(scope);
@@ -60,7 +73,7 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     journal: {
       isDone(step) {
         const situation = replayJournal(journal.entries());
-        // A move that has changed nothing kept no claim, so its preflight may be out of date.
+        // A move that has changed nothing has released its claim, so its preflight results may be stale.
         return situation.done.has(step) && !(step === "preflight" && hasOnlyRead(situation));
       },
       recordStart: (step) => journal.append({ event: "begin", step }),
@@ -81,10 +94,13 @@ interface UndoResult {
 }
 
 /**
- * Undoes every step that was begun, the last first. Slow steps that nobody waits for come at the end.
- * @param giveUpNewWrites go back also after the thaw: what was written into the new Convex since is kept in a file only
- * @param haltedByHand after the thaw: the operator states that trading is halted and no order is open, where the API cannot ensure it. @default false
- * @throws UserError after the thaw without `giveUpNewWrites`, while orders are open, and while Nomad's worker or API uses what would be replaced
+ * Undoes every started step in reverse order. Slow steps that legacy does not depend on are undone last.
+ * @param giveUpNewWrites allows an undo after the thaw; writes to the platform's Convex since then are kept only in a
+ * file
+ * @param haltedByHand after the thaw, the operator's confirmation that trading is halted and no order is open, for when
+ * the API cannot ensure it. Defaults to false
+ * @throws UserError after the thaw without `giveUpNewWrites`, while orders are open, or while Nomad's worker or API
+ * uses the data that would be replaced
  */
 export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
   const { journal, plan = PLAN, settings, world } = options;
@@ -121,7 +137,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function planUndo(): Promise<Steps<UndoResult>> {
     const halts = thawBegan(situation) && !situation.undone.has(HALT_AGAIN);
-    // Nobody has written to legacy's own Convex since the freeze, so it can be checked before anything stops.
+    // Legacy's own Convex has had no writers since the freeze, so it can be verified before any process is stopped.
     if (halts) await requireSourceUnchanged(context);
     if (situation.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
@@ -151,7 +167,10 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   }
 }
 
-/** The journal is on this machine only, so a claim excludes other machines until the move has ended. */
+/**
+ * Runs a procedure while holding the move's claim in Consul. The journal is local, so only the claim excludes other
+ * machines until the move has ended.
+ */
 async function runUnderClaim<Result>(
   { world, journal, say, signal }: MoveRunOptions,
   move: string,
@@ -163,14 +182,17 @@ async function runUnderClaim<Result>(
       claim: () => world.keys.hold(move),
       onSuccess: requireClaim,
       endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
-      // The `error` of --json, as after an interrupt inside a step.
+      // Gives `--json` the same `error` text as an interrupt inside a step.
       interruptMessage: "This operation was aborted",
     },
     { signal, reporter: createTitleReporter(say) },
   );
 }
 
-/** @throws UserError if another procedure conflicts, or the claim was lost */
+/**
+ * Takes the move's claim, or verifies that it is still held.
+ * @throws UserError if another procedure conflicts, or the claim was lost
+ */
 async function requireClaim(scope: LockScope): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
     throw refusal([

@@ -1,17 +1,20 @@
-/** How long the freeze was, and what a move leaves beside its verdict in Consul. */
+/**
+ * Computes the duration of the freeze, and builds the evidence record that a data move stores with its verdict in
+ * Consul.
+ */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
 import type { StepContext, StepTime } from "./step";
 
-/** ISO times; undefined what has not come yet. */
+/** ISO 8601 timestamps of the freeze's milestones. Each is undefined until it is reached. */
 export interface Freeze {
-  /** Trading halted. */
+  /** When trading was halted. */
   readonly halted: string | undefined;
-  /** Worker and API stopped. */
+  /** When the legacy worker and API were stopped. */
   readonly stopped: string | undefined;
-  /** Worker and API run again. */
+  /** When the legacy worker and API were running again. */
   readonly started: string | undefined;
-  /** The kill switch is as it was. */
+  /** When the kill switch was restored to its previous state. */
   readonly over: string | undefined;
 }
 
@@ -28,7 +31,10 @@ export function freezeOf(times: readonly StepTime[]): Freeze {
 export const secondsBetween = (from: string | undefined, to: string | undefined): number | undefined =>
   from === undefined || to === undefined ? undefined : (Date.parse(to) - Date.parse(from)) / 1_000;
 
-/** JSON without a secret. Consul keeps up to 512 KiB in a key; a table is some 150 bytes. */
+/**
+ * Returns the move's evidence record as JSON, without secrets. A Consul value holds up to 512 KiB, and each table adds
+ * about 150 bytes.
+ */
 export function evidenceRecord(context: StepContext): string {
   const { move, environment, world, fact, maybe, settings } = context;
   const snapshot = fact("export");
@@ -65,7 +71,7 @@ export function evidenceRecord(context: StepContext): string {
 
 const moveSchema = z.object({ move: z.string() });
 
-/** Whose record it is. */
+/** Returns the id of the move that wrote an evidence record, or undefined if the record is missing or invalid. */
 export function recordMove(record: string | undefined): string | undefined {
   return record === undefined ? undefined : moveSchema.safeParse(parseJson(record)).data?.move;
 }

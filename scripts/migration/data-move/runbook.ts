@@ -1,4 +1,4 @@
-/** The data move, from the steps that the command runs. */
+/** Generates the data move's runbook from the steps that the command runs. */
 import { FOOTER } from "../../build/runbooks/pages";
 import { PLAN } from "./plan";
 import type { MoveSettings, Phase } from "./step";

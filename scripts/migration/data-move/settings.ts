@@ -1,4 +1,4 @@
-/** What the environment says of a data move, and how commands are typed in it. */
+/** Derives the data move's settings and suggested command lines from the environment. */
 import { inPostgres } from "../../../contracts/app-store";
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";

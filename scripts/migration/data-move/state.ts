@@ -1,10 +1,10 @@
-/** The state of a move, derived from its journal. Pure. */
+/** Derives a data move's state by replaying its journal. Performs no I/O. */
 import type { Entry } from "./journal";
 import { PLAN } from "./plan";
 import type { StepTime } from "./step";
 import type { KillSwitch } from "../../systems/app/trading";
 
-/** The journal's name for the first step of an undo after a thaw. */
+/** Journal id of the step that halts trading again, at the start of an undo after the thaw. */
 export const HALT_AGAIN = "halt-again";
 
 export type MoveState = "open" | "undoing" | "undone" | "finished";
@@ -13,14 +13,14 @@ export interface JournalState {
   readonly state: MoveState;
   readonly done: ReadonlyMap<string, unknown>;
   readonly begun: ReadonlySet<string>;
-  /** Steps whose undo is done. */
+  /** Steps that have been undone. */
   readonly undone: ReadonlySet<string>;
-  /** The undo leaves the contents of the platform's databases in place. */
+  /** Whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
   readonly left: boolean;
-  /** An emergency stop that the undo has found in the platform's Convex. */
+  /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
   readonly stopSince: KillSwitch | undefined;
   readonly times: readonly StepTime[];
-  /** The last failure, unless something was done since. */
+  /** The last failure, unless the move has made progress since. */
   readonly failure: { readonly step: string; readonly message: string } | undefined;
 }
 
@@ -58,7 +58,7 @@ export function replayJournal(entries: readonly Entry[]): JournalState {
         failure = undefined;
         break;
       case "undone":
-        // The failure is kept: it says why a move was refused before anything was changed.
+        // Keep `failure`: it explains why a move was refused before it changed anything.
         state = "undone";
         break;
       case "finished":
@@ -78,19 +78,22 @@ export function replayJournal(entries: readonly Entry[]): JournalState {
   };
 }
 
-/** Legacy's processes may have written into the new Convex. */
+/**
+ * Returns whether a step of the thaw has started, after which the legacy processes may have written to the platform's
+ * Convex.
+ */
 export function thawBegan({ begun }: Pick<JournalState, "begun">): boolean {
   return PLAN.some(({ id, phase }) => phase === "thaw" && begun.has(id));
 }
 
-/** Whether no step but the preflight was begun. */
+/** Returns whether no step other than the preflight has started. */
 export const endedInPreflight = ({ begun }: Pick<JournalState, "begun">): boolean =>
   [...begun].every((step) => step === "preflight");
 
 export const hasOnlyRead = ({ begun }: JournalState): boolean =>
   PLAN.every(({ id, readOnly }) => readOnly || !begun.has(id));
 
-/** Whether the move, or the undo of a finished move, may have changed something and has not ended. */
+/** Returns whether the move, or the undo of a finished move, is unfinished and may have changed something. */
 export function isMoveHalfDone(entries: readonly Entry[]): boolean {
   const situation = replayJournal(entries);
   if (situation.state === "undone" || hasOnlyRead(situation)) return false;

@@ -1,4 +1,4 @@
-/** A step of a move. The step and its undo may each be repeated after an interruption at any point. */
+/** The interface of a data move step. Both a step and its undo can be rerun after an interruption at any point. */
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
@@ -9,32 +9,32 @@ import type { MoveOptions } from "./journal";
 import type { World } from "./world";
 import type { KillSwitch } from "../../systems/app/trading";
 
-/** An environment's settings for a move. */
+/** An environment's settings for a data move. */
 export interface MoveSettings extends Pick<
   Environment["dataMove"],
   "convexUrl" | "envFiles" | "room" | "ordersWithin" | "quietFor" | "writesWithin" | "criticalTables"
 > {
-  /** Where legacy's Convex is, as the tailnet knows it. */
+  /** URL of legacy's Convex on the tailnet. */
   readonly sourceUrl: string;
-  /** The legacy host's address, which its processes may call localhost. */
+  /** The legacy host's tailnet address. URLs on that host may use localhost instead. */
   readonly hostAddress: string;
   /** Whether the API can be started without the other processes of `legacy.commands.start`. */
   readonly apiStartsAlone: boolean;
-  /** TIMESCALE_ switches that are on for the platform's app. */
+  /** The `TIMESCALE_*` feature flags that are enabled for the platform's app. */
   readonly switchesOn: readonly string[];
   /** The platform's app settings, for the comparison with legacy's. */
   readonly platform: PlatformSettings;
-  /** The next commands, as they are typed in this environment. */
+  /** Command lines to suggest to the operator, written for the selected environment. */
   readonly commands: {
     readonly move: string;
     readonly resume: string;
     readonly undo: string;
     readonly giveBack: string;
-    /** Sends users to legacy's API. */
+    /** The command that routes traffic to legacy's API. */
     readonly trafficBack: string;
-    /** Replaces what a side's Convex has. */
+    /** Returns the command that replaces the data in a side's Convex with a snapshot file. */
     import(side: "legacy" | "nomad", file: string): string;
-    /** Prints a Convex admin key for a shell: standard output has nothing but the key. */
+    /** The command that prints a Convex admin key and nothing else, for use in shell command substitution. */
     readonly adminKey: string;
   };
 }
@@ -43,61 +43,77 @@ export interface StepContext {
   readonly world: World;
   readonly settings: MoveSettings;
   readonly environment: string;
-  /** The move's id, also part of the names of what it leaves on the legacy host. */
+  /** The move's id. It is also part of the names of the backup files that the move writes on the legacy host. */
   readonly move: string;
   readonly options: MoveOptions;
-  /** What earlier moves have measured, the newest first. @default none */
+  /**
+   * Measurements from earlier moves, newest first.
+   * @default none
+   */
   readonly measurements?: readonly Measurement[];
-  /** Facts of the steps that are done. @throws Error when that one is not */
+  /**
+   * Returns the results of a completed step.
+   * @throws Error if the step has not completed
+   */
   fact<K extends keyof Facts>(step: K): Facts[K];
-  /** The same, or undefined. */
+  /** Returns the results of a step, or undefined if it has not completed. */
   maybe<K extends keyof Facts>(step: K): Facts[K] | undefined;
-  /** Whether an undo leaves the contents of the platform's databases in place. */
+  /** Returns whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
   left(): boolean;
-  /** An operator's emergency stop after the thaw, which an undo has found. */
+  /** Returns the emergency stop (kill switch) that an operator enabled after the thaw, if the undo found one. */
   stopSince(): KillSwitch | undefined;
-  /** How often a step was begun, this time too. */
+  /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof Facts): number;
-  /** When each step of this move began and was done, for the record. */
+  /** Returns when each step started and completed, for the evidence record. */
   times(): readonly StepTime[];
-  /** A path in the move's own folder. */
+  /** Returns the path of a file in the move's local folder. */
   file(name: string): string;
   readonly progress: Progress;
-  /** One line for the operator. */
+  /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;
 }
 
 export interface StepTime {
   readonly step: string;
-  /** ISO time of its first attempt. */
+  /** When the step's first attempt started, as an ISO 8601 timestamp. */
   readonly began: string;
-  /** ISO time; undefined while it is not done. */
+  /** When the step completed, as an ISO 8601 timestamp. Undefined until then. */
   readonly done: string | undefined;
 }
 
-/** Part of a move. `thaw`: the legacy processes may write into the new Convex, so going back loses what they wrote. */
+/**
+ * A phase of the data move. Legacy keeps trading during "prepare", and is halted during "freeze". From "thaw" on, the
+ * legacy processes may write to the platform's Convex, so an undo loses those writes.
+ */
 export type Phase = "prepare" | "freeze" | "thaw";
 
 export interface Step<K extends keyof Facts = keyof Facts> {
   readonly id: K;
   readonly title: string;
   readonly phase: Phase;
-  /** The step changes neither side. @default false */
+  /**
+   * Whether the step changes neither legacy nor the platform.
+   * @default false
+   */
   readonly readOnly?: boolean;
   run(context: StepContext): Promise<Facts[K]>;
   /**
-   * Undoes the step, whole or in part; left out where the step changed nothing that counts.
-   * @returns "left" when the platform's databases do not answer, and so keep their contents
+   * Reverts the step, even if it only partly ran. Omitted if the step changes nothing that needs reverting.
+   * @returns "left" if the platform's databases are unreachable, and therefore keep their contents
    */
   undo?(context: StepContext): Promise<void | "left">;
-  /** Undone after the legacy processes run again: it takes long, and nobody waits for it. */
+  /**
+   * Whether to undo this step after the legacy processes have restarted, because its undo is slow and they do not
+   * depend on it.
+   */
   readonly undoneLate?: boolean;
 }
 
 /**
- * @param problems each says what is wrong, why, and how to fix it
- * @param next what to do once all of them are fixed
+ * Creates the error that stops a move with a list of problems.
+ * @param problems each states what is wrong, why it matters and how to fix it
+ * @param next what to do once all problems are fixed
  */
 export function refusal(problems: readonly string[], next?: string): UserError {
   const list = problems.map((problem) => `  - ${problem}`);

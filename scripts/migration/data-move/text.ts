@@ -1,4 +1,4 @@
-/** A move's situation, for people. */
+/** Summarizes a data move's status, and formats it for the terminal. */
 import { formatElapsed } from "../../command/format";
 import type { HaltEstimate } from "./estimate";
 import type { Entry } from "./journal";
@@ -19,18 +19,23 @@ export interface MoveStatus {
     readonly seconds: number | undefined;
   }[];
   readonly failure: JournalState["failure"];
-  /** What lasts at this moment. */
+  /** Whether trading is currently halted, and whether the legacy worker and API are currently stopped. */
   readonly now: { readonly halted: boolean; readonly stopped: boolean };
-  /** How long trading was, or has been, halted, in seconds; by an undo after the thaw, since then. */
+  /**
+   * Duration of the trading halt, so far or in total. After an undo that follows the thaw, this is the undo's own halt.
+   */
   readonly haltedSeconds: number | undefined;
-  /** How long worker and API were, or have been, stopped, in seconds. */
+  /** How long the legacy worker and API were stopped, so far or in total. */
   readonly stoppedSeconds: number | undefined;
-  /** What the move expected before the freeze. */
+  /** The trading halt that was estimated before the freeze. */
   readonly estimate: HaltEstimate | undefined;
   readonly next: readonly string[];
 }
 
-/** @param now for what goes on still */
+/**
+ * Computes a move's status from its journal.
+ * @param now the end time for durations that are still running
+ */
 export function moveStatus(
   entries: readonly Entry[],
   { commands }: Pick<MoveSettings, "commands">,
@@ -42,12 +47,13 @@ export function moveStatus(
   const situation = replayJournal(entries);
   const { state, done, begun, undone, times, failure } = situation;
   const freeze = freezeOf(times);
-  // What an undo gave back is over at its end.
+  // When an undo reverts a halt or a stop, that period ends at the undo step's completion.
   const undoneAt = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
   const undoBegan = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
-  // An undo after the thaw halts and stops a second time; that it is halted is known once that is done.
+  // An undo after the thaw halts trading and stops the processes a second time. That halt counts from the completion of
+  // its step.
   const again = { halted: undoneAt(HALT_AGAIN), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {
@@ -123,7 +129,9 @@ export function formatStatus(status: MoveStatus): string {
   ].join("\n");
 }
 
-/** The freeze in a line or two; while it lasts, that it does. */
+/**
+ * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
+ */
 export function formatFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, lasts: boolean): string[] =>
     took === undefined

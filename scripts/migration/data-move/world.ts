@@ -1,4 +1,7 @@
-/** What a data move sees and changes: interfaces to the real machines (world/), or to memory in tests. */
+/**
+ * Interfaces to the systems that a data move inspects and changes. world/ implements them for real machines, and tests
+ * implement them in memory.
+ */
 import type { Halt } from "../../../runtime/guardian/halt-record.mjs";
 import type { HeldClaim } from "../../procedure/claims";
 import type { Side } from "../../systems/sides";
@@ -6,44 +9,62 @@ import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
 import type { LegacyHost } from "../../systems/legacy/types";
 import type { LegacyApi } from "../../systems/app/trading";
 
-/** A running Convex, with its admin key. */
+/** An admin client for legacy's or the platform's Convex. */
 export interface ConvexSide {
   readonly side: Side;
   readonly address: string;
-  /** @throws Error when it does not answer, or refuses the admin key */
+  /**
+   * Checks connectivity and credentials.
+   * @throws Error if Convex does not respond, or rejects the admin key
+   */
   answers(): Promise<void>;
-  /** Rows by table, empty tables left out. */
+  /** Returns the row count of each non-empty table. */
   counts(): Promise<ReadonlyMap<string, number>>;
-  /** Approximate uncompressed bytes of its documents and files. @param counts as `counts` returned them */
+  /**
+   * Estimates the uncompressed size of all documents and stored files.
+   * @param counts the result of `counts()`
+   */
   bytes(counts: ReadonlyMap<string, number>): Promise<number>;
-  /** Ids of its newest completed imports, sorted. No other Convex has the same ids, once it has one. */
+  /**
+   * Returns the sorted ids of the latest completed imports. Once there is one, they uniquely identify this Convex
+   * instance.
+   */
   imports(): Promise<readonly string[]>;
-  /** When the newest ingestion run began; undefined when there is none. */
+  /** Returns the start time of the newest ingestion run, or undefined if there is none. */
   newestRun(): Promise<string | undefined>;
-  /** Its environment variables, which functions read: values are secrets. */
+  /** Returns the environment variables of the Convex functions. The values are secrets. */
   environment(): Promise<ReadonlyMap<string, string>>;
   setVariable(name: string, value: string): Promise<void>;
-  /** No error when there is none. */
+  /** Removes an environment variable. Succeeds if it does not exist. */
   removeVariable(name: string): Promise<void>;
-  /** Writes a snapshot with files. An unfinished file is not left under that name. */
+  /** Exports a snapshot, including stored files. An incomplete export is never left at that path. */
   exportTo(file: string): Promise<void>;
-  /** Replaces everything by a snapshot. Repeated after it broke off, it goes on or begins anew. */
+  /** Replaces all data with a snapshot. After an interruption, calling it again resumes or restarts the import. */
   importFrom(file: string): Promise<void>;
-  /** Deploys functions and schema of a folder that has the app's convex/ and package.json. */
+  /** Deploys the functions and schema from a folder that contains the app's convex/ and package.json. */
   deploy(folder: string): Promise<void>;
-  /** Fails the ingestion runs that the snapshot left "running", which would block new ones for half an hour. @returns how many */
+  /**
+   * Marks ingestion runs that are still "running" as failed, because they would block new runs for half an hour.
+   * @returns the number of runs closed
+   */
   closeRuns(): Promise<number>;
-  /** Compares with a snapshot: counts, samples, every file fetched and hashed. @returns what is wrong, a sentence each */
+  /**
+   * Compares the live data with a snapshot: row counts, sampled documents, and the hash of every stored file.
+   * @returns one message per difference
+   */
   compare(file: string): Promise<readonly string[]>;
 }
 
-/** Snapshots as files on this machine. */
+/** Operations on local Convex snapshot files. */
 export interface Snapshots {
-  /** @param filesRequired whether one without stored files is a problem. @default true */
+  /**
+   * Validates a snapshot file.
+   * @param filesRequired whether a snapshot without stored files is reported as a problem. Defaults to true
+   */
   validate(file: string, options?: { readonly filesRequired?: boolean }): Promise<SnapshotReport>;
-  /** Every document and file of both, byte by byte; only tables that differ. */
+  /** Compares every document and file of two snapshots byte by byte, and returns the tables that differ. */
   diff(a: string, b: string): Promise<readonly TableDiff[]>;
-  /** Bytes free where snapshots are kept. */
+  /** Returns the free disk space in the local snapshot folder. */
   freeBytes(): Promise<number>;
 }
 
@@ -55,59 +76,75 @@ export interface Owners {
 
 export interface Evidence {
   readonly verdict: string | undefined;
-  /** JSON. */
+  /** Details of the move that recorded the verdict, as JSON. */
   readonly record: string | undefined;
 }
 
-/** The cutover's keys in Consul. */
+/** Access to the Consul keys that a data move reads and writes. */
 export interface Keys {
   owners(): Promise<Owners>;
-  /** The operator's trading halt, if one is in force. */
+  /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<Halt | undefined>;
-  /** Of the gate data-move. */
+  /** Returns the verdict and record of the "data-move" gate. */
   evidence(): Promise<Evidence>;
-  /** The keys of the evidence that the token may not write. Changes nothing. */
+  /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
   unwritable(): Promise<readonly string[]>;
-  /** Undefined removes. */
+  /** Writes the "data-move" gate's verdict and record. An undefined value deletes its key. */
   setEvidence(evidence: Evidence): Promise<void>;
-  /** Keeps away other commands that change who writes. The same move may call it again. @throws UserError that says what is under way */
+  /**
+   * Takes the claim that blocks other commands from changing which side writes. The same move may take it again.
+   * @throws UserError naming the conflicting procedure
+   */
   hold(move: string): Promise<HeldClaim>;
-  /** Ends the claim of a finished move, in case its process was killed before it did. */
+  /** Releases the claim of a finished move, in case its process was killed before releasing it. */
   end(move: string): Promise<void>;
 }
 
-/** The app's functions at the pinned revision. */
+/** The source code of the app's Convex functions, at the pinned revision. */
 export interface AppSource {
-  /** What it is, for people and the record: "16f2e8d… of git@…". */
+  /** Identifies the source in messages and in the evidence record, such as "16f2e8d… of git@…". */
   readonly name: string;
-  /** @throws Error when the app is not available at that revision */
+  /**
+   * Verifies that the functions can be obtained.
+   * @throws Error if the pinned revision is not available
+   */
   check(): Promise<void>;
-  /** Puts what `deploy` needs into a folder, which may hold an earlier attempt. */
+  /** Writes the files that `ConvexSide.deploy` needs to a folder, replacing those of an earlier attempt. */
   place(folder: string): Promise<void>;
 }
 
-/** The Postgres behind TIMESCALE_URL. */
+/** Copies the app's TIMESCALE_URL database from legacy (the source) to the platform's Postgres (the target). */
 export interface Timescale {
-  /** What TIMESCALE_URL becomes on the legacy host. A secret. */
+  /** Returns the new TIMESCALE_URL for the legacy host. It contains a password. */
   targetUrl(): Promise<string>;
-  /** @param replace whether rows of the target may go @returns what stands in the way: a missing program, such rows, a database that is not reached */
+  /**
+   * Returns the problems that would prevent the copy, such as a missing program, an unreachable database or existing
+   * rows in the target.
+   * @param replace whether existing rows in the target may be replaced
+   */
   check(replace: boolean): Promise<readonly string[]>;
-  /** What only the Timescale extension can run, and so is not copied: continuous aggregates, policies. A phrase each. */
+  /**
+   * Describes each object that needs the Timescale extension and is therefore not copied, such as continuous aggregates
+   * and policies.
+   */
   leftBehind(): Promise<readonly string[]>;
-  /** Bytes of legacy's tables on disk, without indexes. */
+  /** Returns the size on disk of legacy's tables, without indexes. */
   bytes(): Promise<number>;
-  /** Copies the schema and its rows, hypertables as plain tables, replacing what the target has of it. Tables that only the target has are emptied. */
+  /**
+   * Copies the schema's tables and rows, replacing the target's. Hypertables become plain tables. Tables that exist
+   * only in the target are truncated.
+   */
   copy(): Promise<void>;
-  /** By table: rows, and a hash over them that does not depend on their order. */
+  /** Returns each table's row count, and a hash of its rows that is independent of their order. */
   fingerprint(side: Side): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;
   /**
-   * Dumps what the target has of the schema into a file of the legacy checkout, whole or not at all.
+   * Backs up the target's tables to a dump file in the legacy checkout. The file is written atomically.
    * @returns the file's path on the legacy host
    */
   keep(name: string): Promise<string>;
-  /** Puts what was kept back into the target, which must be empty. */
+  /** Restores a dump written by `backUp` into the target, which must be empty. */
   bringBack(name: string): Promise<void>;
-  /** Empties what `copy` wrote. */
+  /** Drops all tables in the target's schema. */
   clear(): Promise<void>;
 }
 
@@ -119,20 +156,27 @@ export interface World {
   readonly snapshots: Snapshots;
   readonly keys: Keys;
   readonly app: AppSource;
-  /** Undefined unless the environment names the database. */
+  /** Undefined unless the environment sets `dataMove.timescale`. */
   readonly timescale: Timescale | undefined;
   /**
-   * What `target.imports` says, asked by the legacy host itself at an address as that host resolves it.
-   * @throws Error when nobody answers there, or it refuses the platform's admin key
+   * Returns the completed import ids of the Convex at `url`, queried from the legacy host so that its name resolution
+   * applies.
+   * @throws Error if the URL does not respond, or rejects the platform's admin key
    */
   importsFromHost(url: string): Promise<readonly string[]>;
-  /** Sends a message to the receivers of the alerts. @returns the reason when it could not be sent */
+  /**
+   * Sends a message to the alert receivers.
+   * @returns the reason if it could not be sent
+   */
   announce(message: string): Promise<string | undefined>;
   readonly clock: Clock;
 }
 
 export interface Clock {
   now(): Date;
-  /** @throws Interrupted when the signal is or gets aborted */
+  /**
+   * Sleeps for `ms` milliseconds.
+   * @throws Interrupted if the signal is aborted before or during the wait
+   */
   wait(ms: number, signal: AbortSignal): Promise<void>;
 }

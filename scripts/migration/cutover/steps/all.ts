@@ -1,4 +1,4 @@
-/** Every step of the cutover. */
+/** Collects the forward and rollback steps of the cutover. */
 import type { StepOrder } from "../planner";
 import type { CutoverSettings } from "../settings";
 import type { Step } from "../step";

@@ -1,4 +1,4 @@
-/** The way forward: from legacy to Nomad, in order. */
+/** The steps of the cutover from legacy to Nomad, in execution order. */
 import { STACK_IDS } from "../../../../contracts/stacks";
 import { fail, inconclusive } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
@@ -186,7 +186,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       look: [commands.status, commands.seeLegacyWorker],
       otherwise: [commands.run, orRollBack],
       async perform(context) {
-        // Part of this step, because a run that was killed here resumes without the watch.
+        // The final checks belong to this step, because a run that was killed here resumes without repeating the watch.
         await context.world.recordWatch("none");
         const serving = await landOn(context, "nomad", settings);
         const ready = serving.verdict === "pass" ? await checkTrading(context, settings) : serving;
@@ -282,11 +282,17 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
   };
 }
 
-/** A gateway acts on a changed key within two seconds (constructs/gateway/switches.ts), Nomad writes it into the gateway's file before, and a busy node takes its time for both. */
+/**
+ * Time allowed for a switch to take effect. Nomad first renders the changed Consul key into the gateway's file, and the
+ * gateway applies it within two seconds (constructs/gateway/switches.ts). Both are slower on a busy node.
+ */
 const SWITCHED_WITHIN_MS = 15_000;
 const LOOK_EVERY_MS = 500;
 
-/** Whether real requests land on a side, soon after it was switched to. A request that fails is a failure at once. */
+/**
+ * Sends requests through the gateways until `side` serves all of them, for at most `SWITCH_TIMEOUT_MS`. Any failed
+ * request fails the check immediately.
+ */
 export async function landOn(
   { world, signal }: Context,
   side: "legacy" | "nomad",

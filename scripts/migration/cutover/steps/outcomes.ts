@@ -1,10 +1,10 @@
-/** Outcomes that several steps give. */
+/** Gate evaluations that several cutover steps share. */
 import { fail, inconclusive, type Outcome } from "../../../command/outcome";
 import type { GiveResult } from "../../../worker/give";
 import type { CutoverSettings } from "../settings";
 import type { Workers } from "../world";
 
-/** The outcome of a hand-over. */
+/** Converts the result of a worker handover to a step outcome. */
 export function judgeHandover(result: GiveResult, { commands }: CutoverSettings): Outcome {
   switch (result.outcome) {
     case "given":
@@ -42,7 +42,7 @@ export function judgeHandover(result: GiveResult, { commands }: CutoverSettings)
   }
 }
 
-/** Exactly one worker, and it is this side's. */
+/** Passes only if exactly one worker runs, on `side`, and that side holds the lease. */
 export function judgeSingleWorker(
   { seen, hidden }: Workers,
   side: "legacy" | "nomad",

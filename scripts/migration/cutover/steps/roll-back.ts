@@ -1,4 +1,8 @@
-/** The way back: Nomad's worker first, then the legacy worker, API and frontend, then the data if asked. Each step finds what is so already, wherever the way forward ended. */
+/**
+ * The rollback's steps: stop Nomad's worker, start the legacy worker, API and frontend, switch the traffic, and
+ * optionally undo the data move. Each step inspects the current state, so a rollback works wherever the cutover
+ * stopped.
+ */
 import { fail, pass, type Outcome } from "../../../command/outcome";
 import { DATA_BACK } from "../planner";
 import type { CutoverSettings } from "../settings";
@@ -19,7 +23,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       look: [commands.lease],
       otherwise: [commands.why, commands.rollBack],
       async perform({ world, signal, claim }) {
-        // What legacy's worker has already stays its own: taking it away would stop the only one.
+        // If legacy already owns the worker, keep that owner: clearing it would stop the only worker.
         if ((await world.switches()).owner === "legacy") {
           const stopped = await checkNomadStopped(world, settings);
           return markUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
@@ -40,13 +44,14 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       otherwise: ["Check its log on the legacy host.", commands.rollBack],
       downtime: settings.handoverDowntime,
       async perform({ world, signal }) {
-        // First the owner, then its worker: one that was started before could run beside another's.
+        // Set the owner before starting the worker, which could otherwise run at the same time as Nomad's.
         await world.lease.assign("legacy");
         await world.legacy.start("worker");
         const { running, ours, underLease } = await world.legacy.worker();
         if (underLease)
           return judgeHandover(await world.lease.give("legacy", { legacyWorkerStopped: false }, signal), settings);
-        // One without the lease takes none, and nobody else may: it is seen by its process.
+        // This legacy worker does not use the lease, so check its process instead. The owner key keeps Nomad's worker
+        // from acquiring the lease.
         return running !== undefined && ours
           ? {
               verdict: "pass",
@@ -113,7 +118,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         const landed = await landOn(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { world } = context;
-        // A legacy worker without the lease holds none; that no other does is what counts.
+        // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.
         const holder = await world.lease.holder();
         const writer = judgeSingleWorker(
           await world.workers(),
@@ -127,7 +132,10 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
   ];
 }
 
-/** On an unreachable node the lease is the evidence: a worker ends before its lease does. */
+/**
+ * Checks that Nomad's worker has stopped. For an unreachable node, a free lease is sufficient proof, because a worker
+ * exits before its lease expires.
+ */
 async function checkNomadStopped(world: CutoverWorld, { commands }: CutoverSettings): Promise<Outcome> {
   const { seen, hidden } = await world.workers();
   const nomads = seen.filter(({ side }) => side === "nomad");

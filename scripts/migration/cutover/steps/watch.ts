@@ -1,4 +1,7 @@
-/** The watch: waits until the guardian's entries prove enough healthy time, then checks the worker and its data directly. */
+/**
+ * The watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its data
+ * directly.
+ */
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { readGuardian } from "../guardian";
 import type { CutoverSettings } from "../settings";
@@ -9,12 +12,12 @@ import { judgeSingleWorker } from "./outcomes";
 
 type Context = StepContext<CutoverWorld>;
 
-/** The guardian's longest round: it has nothing new to report any sooner. */
+/** The guardian's longest check interval. Polling more often would find no new entries. */
 const RECHECK_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
 export async function checkTrading({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
-  // The data check takes 15 s, so it goes first and the worker is the last thing seen.
+  // The data check takes 15 s, so it runs first and the worker check's result is current.
   const data = await world.freshData(signal);
   const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
@@ -33,7 +36,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
   let unconfirmedSince: number | undefined;
   let said: string | undefined;
   for (;;) {
-    // Far enough back to include a summary, which has every verdict.
+    // Read far enough back to include a summary entry, which lists every trigger's verdict.
     const entries = await world.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
     const now = world.clock.now().getTime();
     const guardian = readGuardian(entries, { now: new Date(now), silentAfter, triggers });
@@ -55,7 +58,7 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
           ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),
           facts: { since, wellSince },
         };
-      // A failover may have begun since the guardian's last round.
+      // A failover may have begun since the guardian's last check, so retry within the failover budget.
       unconfirmedSince ??= now;
       if (now - unconfirmedSince > FAILOVER_BUDGET.milliseconds) return trading;
       waitingFor = "the direct check of the worker and its data";
@@ -84,7 +87,7 @@ function explainGuardian({ failing, silentFor }: GuardianStatus, { commands }: C
   );
 }
 
-/** @returns why the watch cannot continue, if so */
+/** Returns the outcome that ends the watch early, or undefined if the watch can continue. */
 function findStop(
   { breach, pending, outdatedGuardian }: WatchProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
@@ -95,7 +98,8 @@ function findStop(
       "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
-  // A breach before this run only restarts the watch, and the guardian gets time to see the operator's fix.
+  // A failover budget breach from before this run only restarts the watch. The guardian gets one more budget to observe
+  // the operator's fix.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > FAILOVER_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? fail : inconclusive)(
       `no running worker with fresh data for more than the failover budget (${BUDGET_TEXT}): ${breach.reason}`,
@@ -109,7 +113,10 @@ function findStop(
   return undefined;
 }
 
-/** In steps that get smaller: a watch of two days is some sixty lines. */
+/**
+ * Formats the remaining time, rounded up to hours, then to 10 minutes, then to minutes, so that a two-day watch prints
+ * about 60 lines.
+ */
 function timeLeft(ms: number): string {
   const minutes = Math.ceil(Math.max(0, ms) / 60_000);
   if (minutes > 120) return `${Math.ceil(minutes / 60)} h`;

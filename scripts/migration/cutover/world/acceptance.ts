@@ -1,4 +1,4 @@
-/** The acceptance commands as gates of a cutover. */
+/** Runs the checks of `gvfx smoke` and `gvfx sections` as cutover gates. */
 import type { Connection } from "../../../systems/connection";
 import { sectionsOptions, smokeOptions } from "../../../health/acceptance/options";
 import { foldChecks, runAcceptance } from "../../../health/acceptance/result";
@@ -7,7 +7,10 @@ import { smokeChecks } from "../../../health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";
 import type { CutoverWorld } from "../world";
 
-/** Recent rows alone would still pass for minutes after the worker stopped writing. */
+/**
+ * Ids of the smoke checks for market data. Both are needed: "fresh" alone would keep passing for minutes after the
+ * worker stopped writing.
+ */
 export const DATA_CHECKS = ["fresh", "alive"];
 
 export function acceptanceGates(

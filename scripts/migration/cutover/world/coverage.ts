@@ -1,4 +1,4 @@
-/** A measured coverage as the outcome of a gate. Pure. */
+/** Converts a market data coverage report to a gate outcome. Performs no I/O. */
 import { listed } from "../../../health/acceptance/result";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { CoverageReport } from "../../../data/backfill/report";

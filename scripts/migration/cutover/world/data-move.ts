@@ -1,4 +1,4 @@
-/** The data move as a cutover relies on it: its evidence, the snapshot that is the way back, and the way back itself. */
+/** The cutover's access to the data move: reads its verdict, verifies its snapshot, and undoes it during a rollback. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fail, pass } from "../../../command/outcome";
@@ -12,39 +12,44 @@ import type { Evidence } from "../../data-move/world";
 import type { CheckSnapshot } from "../../data-move/world/checked-snapshots";
 import { markUnchanged, type StepOutcome } from "../step";
 
-/** As `gvfx data move` names it, in the folder of its move. */
+/** File name of the snapshot that `gvfx data move` writes to each move's folder. */
 const SNAPSHOT = "legacy.zip";
 
 export interface DataMoveStatus {
   readonly verdict: string | undefined;
-  /** Path on this machine, where it may be gone; undefined when the evidence names no move. */
+  /**
+   * Local path of the move's snapshot, which may no longer exist. Undefined if the evidence in Consul names no move.
+   */
   readonly snapshot: string | undefined;
 }
 
-/** @param folder where this machine keeps its moves */
+/**
+ * Returns the data move's verdict and snapshot path, given its evidence from Consul.
+ * @param folder the local folder that stores data moves
+ */
 export function readDataMove({ verdict, record }: Evidence, folder: string): DataMoveStatus {
   const move = recordMove(record);
   return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT) };
 }
 
-/** Whether a snapshot is there and whole, by its own checks. */
+/** Returns whether a snapshot file exists and passes validation. */
 export async function snapshotKept(path: string, check: CheckSnapshot): Promise<boolean> {
   return existsSync(path) && (await check(path)).problems.length === 0;
 }
 
 export interface DataBackOptions {
-  /** Where this machine keeps its moves, for sentences. */
+  /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
   readonly kept: readonly StoredMove[];
   readonly evidence: () => Promise<Evidence>;
   readonly mover: (move: StoredMove) => Promise<MoveRunOptions>;
-  /** How an operator sees and does it. */
+  /** Command lines for the operator to inspect the move and to undo it. */
   readonly commands: { readonly status: string; readonly undo: string };
 }
 
 /**
- * Legacy gets its own data back, and what was written since is kept in a file: `gvfx data move undo --give-up-new-writes`,
- * of the move that legacy's data went with.
+ * Undoes the data move that switched legacy to the platform's Convex, like `gvfx data move undo --give-up-new-writes`.
+ * Legacy returns to its own data, and writes since the move are saved to a file.
  */
 export async function dataBack({ folder, kept, evidence, mover, commands }: DataBackOptions): Promise<StepOutcome> {
   const { verdict, record } = await evidence();

@@ -1,20 +1,26 @@
-/** Where a worker connects to, and from which address. */
+/** Determines the exchange hosts that a worker connects to, and the public address that it connects from. */
 import { quoted } from "../../../../contracts/shell";
 import { mostReportedAddress } from "../../../systems/address-services";
 import type { WorkerMachine } from "./machines";
 
-/** The app's own, where nothing else is set (backend/src/integrations/bingx: client.ts and ws.ts). */
+/** The app's default exchange URLs (backend/src/integrations/bingx: client.ts and ws.ts). */
 const BINGX = {
   BINGX_BASE_URL: "https://open-api.bingx.com",
   BINGX_WS_URL: "wss://open-api-swap.bingx.com/swap-market",
 } as const;
 
-/** @param tuning of the worker. @returns host names or addresses, each once */
+/**
+ * Returns the distinct host names or addresses of the exchange.
+ * @param tuning the worker's settings, which may override the default URLs
+ */
 export function exchangeHosts(tuning: Readonly<Record<string, string | undefined>>): string[] {
   return [...new Set(Object.entries(BINGX).map(([key, own]) => new URL(tuning[key] ?? own).hostname))];
 }
 
-/** @param askedAt services that report it. @returns undefined when nobody does */
+/**
+ * Returns a machine's public IPv4 address, or undefined if no service reports one.
+ * @param askedAt URLs of services that return the caller's address
+ */
 export async function publicAddress(
   askedAt: readonly string[],
   run: WorkerMachine["run"],

@@ -1,12 +1,14 @@
-/** The guardian's part of the ledger, from a moment on. */
+/** Reads the guardian's ledger entries from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
 import type { NomadVariables } from "../../../systems/nomad/variables";
 import { guardianEntry, type GuardianEntry } from "../guardian";
 
-/** Names begin with the time that they were written at, as runtime/guardian/ledger.mjs makes them: 20260101T120000000Z-… */
+/** Formats a time as the prefix that runtime/guardian/ledger.ts gives to entry names, such as 20260101T120000000Z. */
 const nameOf = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");
 
-/** @param since entries before it are not read, but for the newest of them, which says how things stood then */
+/**
+ * Reads the guardian's entries from `since` onwards, and the last earlier entry, which gives the state at that time.
+ */
 export async function guardianEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
   const paths = await variables.list(GUARDIAN_LEDGER);
   const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);

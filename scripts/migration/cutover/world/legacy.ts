@@ -1,4 +1,7 @@
-/** The legacy host in earnest: worker and API by their pid files, the frontend by the environment's commands. */
+/**
+ * Controls the processes on the real legacy host: the worker and the API through their pid files, and the frontend
+ * through the environment's commands.
+ */
 import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
 import { legacyHost, type HostCommands } from "../../../systems/legacy/host";
 import { reachScript, startScript } from "../../../systems/legacy/scripts";
@@ -8,14 +11,14 @@ import type { HostProcess } from "../../../systems/legacy/types";
 import { readLegacySettings } from "../../legacy-settings";
 import type { Legacy, LegacyProcess } from "../world";
 
-/** A frontend is there some seconds after its start; a busy host takes longer. */
+/** Timeout for the frontend to start or stop responding. Starting takes a few seconds, and longer on a busy host. */
 const FRONTEND_WITHIN_MS = 60_000;
 const LOOK_EVERY_MS = 1_000;
 
 export interface LegacyOptions extends HostCommands {
   readonly startFrontend: string;
   readonly stopFrontend: string;
-  /** The frontend's address on the host itself. */
+  /** The frontend's URL, as reached from the legacy host itself. */
   readonly frontendUrl: string;
   readonly run: ScriptRunner;
   readonly wait: (ms: number) => Promise<void>;

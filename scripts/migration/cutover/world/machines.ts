@@ -1,21 +1,27 @@
-/** The workers of every machine that can run one. */
+/** Finds running workers on all machines that can host one. */
 import type { WorkerProcess, Workers } from "../world";
 import { parseWriters, writersScript } from "./writers";
 
 export interface WorkerMachine {
-  /** For sentences. */
+  /** The machine's name, used in messages. */
   readonly name: string;
-  /** Runs a script as root, and returns the lines it printed. @throws when the machine cannot be reached */
+  /**
+   * Runs a script as root, and returns its output lines.
+   * @throws Error if the machine is unreachable
+   */
   run(script: string): Promise<readonly string[]>;
 }
 
 export interface MachinesOptions {
   readonly machines: readonly WorkerMachine[];
-  /** Hosts or IPv4 addresses that a worker connects to. */
+  /** The exchange's host names or IPv4 addresses. */
   readonly exchange: readonly string[];
 }
 
-/** Every machine is looked at, also after one that cannot be. */
+/**
+ * Lists the workers on all machines. A machine that cannot be inspected is reported, and does not prevent inspecting
+ * the others.
+ */
 export async function findWorkers({ machines, exchange }: MachinesOptions): Promise<Workers> {
   const script = writersScript(exchange);
   const looks = await Promise.all(

@@ -1,4 +1,4 @@
-/** Whether a deploy would change anything, stack by stack, as Terraform says it. */
+/** Runs `terraform plan` on each stack to find undeployed changes. */
 import { RunFailed } from "../../../systems/run";
 import { synthesizeInChild } from "../../../systems/terraform/synth-process";
 import type { StackId, Terraform } from "../../../systems/terraform/terraform";
@@ -7,14 +7,17 @@ import type { CutoverWorld } from "../world";
 type Plans = Awaited<ReturnType<CutoverWorld["plans"]>>;
 
 export interface PlanOptions {
-  /** In the order of their dependencies. */
+  /** Stack ids, in dependency order. */
   readonly stacks: readonly string[];
-  /** Whether a deploy of a stack would change anything. @throws Error when there is no plan */
+  /**
+   * Returns whether deploying a stack would change anything.
+   * @throws Error if planning fails
+   */
   readonly hasChanges: (stack: string) => Promise<boolean>;
   readonly signal: AbortSignal;
 }
 
-/** Every stack is planned, also after one that cannot be: all that is pending is said at once. */
+/** Plans every stack, continuing after a failure, so that all pending changes are reported together. */
 export async function checkPlans({ stacks, hasChanges, signal }: PlanOptions): Promise<Plans> {
   const plans = new Map<string, "empty" | "changes" | { readonly problem: string }>();
   for (const stack of stacks) {
@@ -28,7 +31,7 @@ export async function checkPlans({ stacks, hasChanges, signal }: PlanOptions): P
   return plans;
 }
 
-/** Terraform's own word, which begins its last error. */
+/** Extracts the "Error:" line from a failed Terraform run, falling back to its last line of output. */
 function reason(error: unknown): string {
   if (!(error instanceof RunFailed)) return error instanceof Error ? error.message : String(error);
   const said = error.transcript
@@ -42,7 +45,10 @@ function reason(error: unknown): string {
   );
 }
 
-/** As an operator or the lab deploys. Synthesizes once, so what is planned is what the checkout says. */
+/**
+ * Returns a function that plans a stack with Terraform, as a deploy would. It synthesizes once beforehand, so that the
+ * plans reflect the current checkout.
+ */
 export function changesByTerraform(name: string, terraform: Pick<Terraform, "hasChanges">): PlanOptions["hasChanges"] {
   let synthesized: Promise<void> | undefined;
   return async (stack) => {

@@ -1,4 +1,7 @@
-/** What a cutover needs beyond the checks of `gvfx doctor`: a Nomad with a leader and every node ready, and proof that its later steps and a rollback can work. */
+/**
+ * Preflight checks that a cutover adds to those of `gvfx doctor`: Nomad has a leader, every node is ready, and the
+ * later steps and a rollback can succeed.
+ */
 import type { NomadApi } from "../../../systems/nomad/api";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Checked } from "../../../health/acceptance/result";
@@ -9,20 +12,26 @@ import type { ClientNode } from "../../../systems/nomad/schemas";
 
 export interface PreflightOptions {
   readonly nomad: NomadApi;
-  /** Servers that the environment has. */
+  /** Expected number of Nomad servers. */
   readonly servers: number;
   readonly appNodes: readonly string[];
   readonly legacy: Pick<Legacy, "worker"> & { checkReadiness(): Promise<readonly string[]> };
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
   readonly workers: () => Promise<Workers>;
-  /** Of the Consul keys that a cutover and a rollback set, those that the token may not write. */
+  /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
-  /** For an adopted cluster. @throws when the app runs there as jobs of its own */
+  /**
+   * Set only for an adopted Nomad cluster.
+   * @throws Error if the app already runs there in jobs that the platform does not manage
+   */
   readonly requireNoForeignApp?: () => Promise<void>;
-  /** Addresses that the exchange allows for the API key, and the one from which legacy trades now; left out where any will do. */
+  /**
+   * The exchange API key's address allowlist, and a lookup of legacy's current public address. Omitted if the key has
+   * no allowlist.
+   */
   readonly egress?: { readonly addresses: readonly string[]; readonly legacy: () => Promise<string | undefined> };
-  /** Command with which an operator looks at the legacy host. */
+  /** The command that shows which worker runs on the legacy host. */
   readonly seeLegacy: string;
 }
 
@@ -128,7 +137,10 @@ function judgeSettings(differences: readonly SettingDifference[]): Outcome {
   );
 }
 
-/** The check for a single worker comes after the legacy worker is stopped: it must be known to work before. */
+/**
+ * Checks that workers and their exchange connections are visible on every machine. The single-worker gate needs this,
+ * but runs only after the legacy worker has been stopped.
+ */
 function judgeInspection({ seen, hidden }: Workers): Outcome {
   const blind = seen.filter(({ exchangeSockets }) => exchangeSockets === undefined).map(({ where }) => where);
   if (hidden.length > 0)
@@ -141,7 +153,10 @@ function judgeInspection({ seen, hidden }: Workers): Outcome {
   return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");
 }
 
-/** Legacy trades, so the exchange has its address: a list without it is not the exchange's. */
+/**
+ * Checks that `egress.addresses` includes legacy's public address. Legacy is trading, so a list without its address
+ * cannot match the exchange's allowlist.
+ */
 function known(addresses: readonly string[], legacy: string | undefined): Outcome {
   if (!legacy)
     return inconclusive("legacy's public address is not known", "compare egress.addresses with the exchange");

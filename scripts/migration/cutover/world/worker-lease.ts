@@ -1,4 +1,4 @@
-/** The worker's lease as a cutover uses it: given and taken away by the functions of `gvfx lease`. */
+/** Implements the cutover's `WorkerLease` with the functions behind `gvfx lease`. */
 import { Interrupted } from "../../../command/errors";
 import { assessLease, type Commands } from "../../../worker/assess";
 import { giveWorker } from "../../../worker/give";

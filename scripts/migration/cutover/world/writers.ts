@@ -1,4 +1,4 @@
-/** Which workers run on a machine, by its processes, and what connections to the exchange they hold. */
+/** Finds the workers in a machine's process list, and counts their connections to the exchange. */
 import { isIP } from "node:net";
 import { quoted } from "../../../../contracts/shell";
 import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
@@ -7,9 +7,10 @@ import { PROGRAMS } from "../../../systems/legacy/types";
 import type { WorkerProcess } from "../world";
 
 /**
- * Prints "process PID PARENT" for every process, and "worker PID ALLOCATION SOCKETS" for each of the worker.
- * ALLOCATION is "-" outside Nomad; SOCKETS counts established TCP connections to the hosts. Either is "?" when it cannot be seen.
- * @param exchange hosts or IPv4 addresses
+ * Returns a shell script that prints "process PID PARENT" for every process, and "worker PID ALLOCATION SOCKETS" for
+ * each worker process. ALLOCATION is "-" outside Nomad, and SOCKETS counts established TCP connections to the exchange.
+ * Either is "?" if it cannot be read.
+ * @param exchange the exchange's host names or IPv4 addresses
  */
 export function writersScript(exchange: readonly string[]): string {
   const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoted(host)}`);
@@ -31,9 +32,9 @@ done`;
 }
 
 /**
- * Reads what the script printed. A process that a worker started is part of it.
- * @param machine for sentences
- * @throws Error when the machine hides processes, or whose a worker is
+ * Parses the output of `workerListScript`. A worker's child processes count as part of that worker.
+ * @param machine the machine's name, used in messages
+ * @throws Error if the machine hides processes, or a worker's side cannot be determined
  */
 export function parseWriters(lines: readonly string[], machine: string): WorkerProcess[] {
   const words = lines.map((line) => line.split(" "));

@@ -1,4 +1,4 @@
-/** The data itself: exported, checked, imported, and proven to be the same. */
+/** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
 import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
 import { refusal, type Step, type StepContext } from "../step";
@@ -6,7 +6,7 @@ import type { Timescale } from "../world";
 import { requireFrozen } from "./freeze";
 import { asPreflightSaw, databaseInUse, foundFromHost } from "./source";
 
-/** More are counted, not listed. */
+/** Maximum number of problems listed in an error. The rest are only counted. */
 const MOST_LISTED = 10;
 
 export const exportData: Step<"export"> = {
@@ -111,7 +111,10 @@ const differs = ({ table, added, removed, changed, samples }: TableDiff, how: st
     .map(({ id, kind }) => `${id} ${kind}`)
     .join(", ")})`;
 
-/** After the comparison: this is the only intended change. */
+/**
+ * Closes the ingestion runs that the freeze interrupted. This is the only intended change to the data, so it runs after
+ * the comparison.
+ */
 export const closeRuns: Step<"close-runs"> = {
   id: "close-runs",
   title: "Close ingestion runs that were left running",
@@ -133,7 +136,7 @@ export const moveTimescale: Step<"timescale"> = {
   undoneLate: true,
   async run({ world, fact, progress }) {
     if (!fact("preflight").timescale) return null;
-    // Preflight refuses without it.
+    // The preflight refuses the move if `dataMove.timescale` is needed but not set.
     const timescale = world.timescale!;
     const step = progress.step("copy the database of TIMESCALE_URL");
     await timescale.copy();
@@ -158,7 +161,7 @@ export const moveTimescale: Step<"timescale"> = {
     if (inUse.length > 0)
       throw refusal(inUse, `The platform's database was not emptied. Then resume: ${settings.commands.undo}`);
     await timescale.clear();
-    // Also where they were empty: the app makes its tables when it starts, and not again.
+    // Restore the previous tables even if they were empty: the app creates its tables only at startup.
     const before = maybe("keep-target")?.database;
     if (before !== undefined) await timescale.bringBack(before);
   },
@@ -171,7 +174,7 @@ async function compareDatabases(
   const tables = [...new Set([...legacy.keys(), ...platform.keys()])].sort();
   const wrong = tables.flatMap((table) => {
     const [one, other] = [legacy.get(table), platform.get(table)];
-    // An app that starts meanwhile makes the tables that it lacks.
+    // A missing table counts as empty, because an app that starts during the move creates any missing tables.
     const rows = one?.rows ?? 0;
     return rows === (other?.rows ?? 0) && (rows === 0 || one?.hash === other?.hash)
       ? []
@@ -185,10 +188,11 @@ async function compareDatabases(
 }
 
 /**
- * Exports legacy's Convex again, and compares it byte by byte with the first export. Compares legacy's database of
- * TIMESCALE_URL with its copy. Unlike counts, that shows rows that were changed in place. Takes as long as the first export.
- * @param database whether to compare the database too. @default whether it was moved
- * @throws UserError when either has changed; then the second export stays beside the first
+ * Verifies that legacy's data has not changed since the export. Exports its Convex again and compares the two exports
+ * byte by byte, then compares its TIMESCALE_URL database with the copy. Unlike row counts, this detects rows that were
+ * updated in place. Takes as long as the first export.
+ * @param database whether to compare the database too; by default, only if it was moved
+ * @throws UserError if either has changed; the second export is then kept next to the first
  */
 export async function stillAsExported(
   context: StepContext,
@@ -211,7 +215,11 @@ export async function stillAsExported(
   await rm(again, { force: true });
 }
 
-/** An empty export is a valid snapshot. @param counts taken before the export @throws UserError when a table with rows has none in it */
+/**
+ * Verifies that an export includes every non-empty table, because an empty export would pass snapshot validation.
+ * @param counts rows per table, counted before the export
+ * @throws UserError if a table that had rows has none in the export
+ */
 export function requireExportedRows(
   path: string,
   tables: readonly SnapshotTable[],

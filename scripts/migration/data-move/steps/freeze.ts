@@ -1,4 +1,7 @@
-/** Stops the writers in an order that leaves nothing half done: trading, open orders, worker, API. */
+/**
+ * The steps that stop all writes, in an order that leaves no work half done: halt trading, settle open orders, stop the
+ * worker, stop the API.
+ */
 import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record.mjs";
 import { pollUntil } from "../../../command/poll";
 import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
@@ -9,17 +12,26 @@ import type { World } from "../world";
 import { TradingImpossible, type KillSwitch } from "../../../systems/app/trading";
 import { WRITERS } from "../../../systems/legacy/types";
 
-/** An order at the market settles within seconds. */
+/** Poll interval for open orders. A market order settles within seconds. */
 const ASK_ORDERS_EVERY_MS = 5_000;
-/** A supervisor starts a process again within a second or two. */
+/**
+ * How long to wait before checking that stopped processes stay stopped. A supervisor restarts a process within a second
+ * or two.
+ */
 const COMES_BACK_WITHIN_MS = 3_000;
 const COMES_BACK =
   "a supervisor or a cron job restarts it. Fix: disable that, or configure a stop command (legacy.commands.stopWorker, stopApi)";
-/** The API listens within two seconds; a busy host takes longer. */
+/**
+ * Timeout for the legacy API to become healthy. It normally listens within two seconds, but takes longer on a busy
+ * host.
+ */
 const HEALTHY_WITHIN_MS = 60_000;
 const LOOK_EVERY_MS = 1_000;
 
-/** A step of its own, before the switch is changed: a second attempt at halting would find trading halted. */
+/**
+ * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
+ * switch already enabled.
+ */
 export const noteTrading: Step<"note-trading"> = {
   id: "note-trading",
   title: "Record the kill switch's state",
@@ -43,7 +55,7 @@ export const noteTrading: Step<"note-trading"> = {
   },
 };
 
-/** The operator's statement contradicts the host's settings. */
+/** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
 export const tradesAllTheSame =
   `--app-cannot-trade states that this app keeps no agents, but ${RL_OPS_KEY} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
@@ -51,7 +63,7 @@ export const tradesAllTheSame =
   `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
   `If the app should not trade, switch ${RL_OPS_KEY} off and restart worker and API`;
 
-/** What an operator does about a kill switch that cannot be read. */
+/** Returns the error message, with its fix, for a kill switch that cannot be read. */
 export function unreadable({ message }: TradingImpossible): string {
   return (
     `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
@@ -68,7 +80,7 @@ export const haltTrading: Step<"halt-trading"> = {
     const { agents, killSwitch } = fact("note-trading");
     if (!killSwitch) return {};
     const now = await api.killSwitch();
-    // `gvfx trading halt` keeps its reason throughout the move.
+    // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
     const reason = now.enabled && parseSwitchReason(now.reason) ? now.reason : reasonOf(move);
     for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
     if (!(await api.killSwitch()).enabled)
@@ -80,18 +92,22 @@ export const haltTrading: Step<"halt-trading"> = {
   undo: (context) => killSwitchAsItWas(context),
 };
 
-/** Tells a move's own halt from an operator's emergency stop. */
+/** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
 const reasonOf = (move: string): string => `data move ${move}`;
 
-/** Takes back the move's own halt alone: a switch that an operator has thrown meanwhile stays on. */
+/**
+ * Restores the kill switch to its state before the move. Reverts only the move's own halt: a switch that an operator
+ * has enabled since stays on.
+ */
 export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopSince }: StepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
-  // Thrown in the platform's Convex after the thaw: legacy's own knows nothing of it.
+  // An emergency stop after the thaw was stored only in the platform's Convex, so it must be reapplied to legacy's.
   const emergency = stopSince();
   await untilHealthy(world, signal);
   const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
-  // One that was ordered during the move is only in Consul. An earlier switch with another reason is restored below.
+  // A `gvfx trading halt` issued during the move exists only in Consul, so apply it now. A switch that was enabled
+  // earlier for another reason is restored below.
   if (halt && (!now.enabled || (now.reason === reasonOf(move) && !noted.killSwitch.enabled && !emergency))) {
     for (const agent of noted.agents)
       await world.api.setKillSwitch(agent, { enabled: true, reason: formatSwitchReason(halt) });
@@ -125,10 +141,11 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
 }
 
 /**
- * Halts trading before an undo after the thaw stops anything: legacy trades again, and its orders go back to those at the freeze.
- * @param byHand the operator states that trading is halted and no order is open: what fails here is reported, and passed over
- * @returns an operator's emergency stop, which must outlast the undo
- * @throws UserError while orders are open, or when the API does not do it
+ * Halts trading and settles open orders before an undo after the thaw stops any process. Legacy has resumed trading by
+ * then, and the undo resets its order records to their state at the freeze.
+ * @param byHand the operator has confirmed that trading is halted and no order is open, so failures are only reported
+ * @returns an operator's emergency stop, which must stay enabled after the undo
+ * @throws UserError if orders stay open, or the API fails to halt trading
  */
 export async function haltAgain(context: StepContext, byHand: boolean): Promise<KillSwitch | undefined> {
   const {
@@ -151,7 +168,7 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
   } catch (error) {
     if (signal.aborted) throw error;
     const why = (error as Error).message;
-    // The move's own kill switch is on until its last steps: nobody has traded since the freeze.
+    // The move keeps its kill switch enabled until "resume-trading", so no trade has happened since the freeze.
     if (context.attempts("resume-trading") === 0) {
       say(`the legacy API does not respond (${why}); trading has been halted since the freeze, and stays halted`);
       return emergency;
@@ -171,12 +188,12 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
   }
 }
 
-/** The option by which an operator states it. */
+/** The flag with which an operator confirms that trading was halted manually and no order is open. */
 export const HALTED_BY_HAND = "--trading-halted-by-hand";
 
 async function throwAgain({ world: { api }, maybe, move }: StepContext): Promise<KillSwitch | undefined> {
   const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
-  // Keeps the reason that is there: it tells an emergency stop from the move's own halt.
+  // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
   const emergency = now.enabled && now.reason !== reasonOf(move) ? now : undefined;
   for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
     await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: reasonOf(move) });
@@ -192,12 +209,16 @@ export const orders: Step<"orders"> = {
   run: async (context) => ({ reconciled: await settleOrders(context, "resume the move, or undo it") }),
 };
 
-/** @param next what to do once the orders are settled. @returns how many were open. @throws UserError when some still are after the time for it */
+/**
+ * Reconciles orders with the exchange until none is open, and returns how many were open.
+ * @param next the operator's next action, for the error message
+ * @throws UserError if orders are still open after `dataMove.ordersWithin`
+ */
 async function settleOrders({ world, settings, say, signal }: StepContext, next: string): Promise<number> {
   const until = world.clock.now().getTime() + settings.ordersWithin.milliseconds;
   let most = 0;
   for (;;) {
-    // A failed store is a 500 here, where a list of trades would be empty.
+    // Use the reconcile endpoint: it returns 500 if the app's store fails, whereas the trade list would just be empty.
     const { checked, errors } = await world.api.reconcile();
     most = Math.max(most, checked);
     if (checked === 0) return most;
@@ -231,7 +252,7 @@ export const stop: Step<"stop"> = {
   async run(context) {
     const { world, signal } = context;
     await asPreflightSaw(context);
-    // The worker first: it asks the API for nothing, and the API waits for nobody.
+    // Stop the worker first: it sends no requests to the API, and the API does not wait for it.
     for (const writer of WRITERS) await world.host.stop(writer);
     await requireStopped(world, `although it was stopped: ${COMES_BACK}`);
     await world.clock.wait(COMES_BACK_WITHIN_MS, signal);
@@ -241,10 +262,11 @@ export const stop: Step<"stop"> = {
   async undo(context) {
     const { world, maybe, say, signal, settings } = context;
     const running = maybe("preflight")?.running ?? [];
-    // The platform's Convex is emptied after this: nobody may be left on it.
+    // A later undo step empties the platform's Convex, so no env file may still point at it.
     const files = await filesElsewhere(context);
     if (files.length > 0) throw refusal(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
-    // Legacy's own Convex still has the runs that the freeze cut off. They would block the app's ingest for half an hour.
+    // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
+    // ingestion for half an hour.
     if ((await world.host.inspect()).writers.worker.running === undefined)
       await world.source
         .closeRuns()
@@ -257,7 +279,10 @@ export const stop: Step<"stop"> = {
   },
 };
 
-/** @param when what follows "runs" in the sentence */
+/**
+ * Throws unless the legacy worker and API are stopped, and nothing responds on the API's port.
+ * @param when the text that follows "the legacy worker … runs" in the error message
+ */
 export async function requireStopped({ host, api }: World, when: string): Promise<void> {
   const { writers } = await host.inspect();
   const alive = WRITERS.flatMap((writer) => {
@@ -338,7 +363,11 @@ function changesBetween(before: Seen, after: Seen): string[] {
   ];
 }
 
-/** Checks that nothing was written since the export. @throws UserError when the copy is out of date */
+/**
+ * Checks that the legacy processes are still stopped, and that Convex's row counts and newest ingestion run are
+ * unchanged.
+ * @throws UserError if the copy may be out of date
+ */
 export async function requireFrozen({ world, fact, settings }: StepContext): Promise<void> {
   const anew = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireStopped(

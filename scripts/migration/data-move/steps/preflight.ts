@@ -1,4 +1,6 @@
-/** Checks everything that can be known before anything is changed, and reports all problems at once. */
+/**
+ * The data move's preflight: checks every precondition before anything is changed, and reports all problems together.
+ */
 import {
   CONVEX_KEY,
   RL_OPS_KEY,
@@ -45,7 +47,10 @@ interface Findings extends HaltFindings, SettingFindings {
   readonly problems: readonly string[];
 }
 
-/** The move leaves the app on the legacy host, so neither is a problem for it. Both stop the cutover. */
+/**
+ * The result of comparing legacy's app settings with the platform's. Differences and read errors block the cutover, but
+ * not the move, which leaves the app on the legacy host.
+ */
 interface SettingFindings {
   readonly settingDifferences?: readonly SettingDifference[];
   /** Why legacy's settings could not be read. */
@@ -57,10 +62,13 @@ export function describeComparison({ settingDifferences = [], settingsError }: S
   return [`Legacy's settings could not be compared with the platform's: ${settingsError}`];
 }
 
-/** Neither is set when a problem hides which data would be moved. */
+/**
+ * The trading halt estimate, or why it failed. Both are unset if another problem prevents determining which data would
+ * be moved.
+ */
 interface HaltFindings {
   readonly estimate?: HaltEstimate;
-  /** Why the size of the data could not be read. The move does not need it, so this is not a problem. */
+  /** Why the data's size could not be read. This does not block the move, which does not need the size. */
   readonly estimateError?: string;
 }
 
@@ -69,7 +77,10 @@ export function describeHalt({ estimate, estimateError }: HaltFindings, settings
   return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
 }
 
-/** @returns what later steps build on, undefined when something could not be seen; and all problems */
+/**
+ * Runs all preflight checks of a data move.
+ * @returns all problems found, and the facts that later steps need (undefined if a system could not be inspected)
+ */
 export async function runPreflight({
   world,
   settings,
@@ -77,7 +88,7 @@ export async function runPreflight({
   measurements = [],
 }: Pick<StepContext, "world" | "settings" | "options" | "measurements">): Promise<Findings> {
   const problems: string[] = [];
-  /** A check that fails is one more problem, and hides no other. */
+  /** Runs a check and records an exception as a problem, so that the other checks still run. */
   const look = async <T>(what: string, ask: () => Promise<T>): Promise<T | undefined> => {
     try {
       return await ask();
@@ -120,7 +131,7 @@ export async function runPreflight({
             `Fix: check on that host: curl ${settings.convexUrl}/version; ` +
             `use an address instead of a name if it cannot resolve Consul's names`,
         );
-      // Whether it is the same is proven after the import.
+      // Only a preliminary check: that the URL leads to the platform's Convex can be proven only after the import.
       else await foundFromHost({ world, settings }, false);
     }),
   ]);
@@ -192,7 +203,7 @@ export async function runPreflight({
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
   const leftBehind = database && (await look("the objects of Timescale", () => database.leftBehind()));
   const running = WRITERS.filter((writer) => host.writers[writer].running !== undefined);
-  // The database stays where it is unless it is in use.
+  // The TIMESCALE_URL database is moved only if the app uses it.
   const changed = timescale.length > 0 ? [CONVEX_KEY, TIMESCALE_KEY] : [CONVEX_KEY];
   const envFiles = files.setting
     .map(({ path, keys }) => ({ path, keys: keys.filter((key) => changed.includes(key)) }))
@@ -226,9 +237,9 @@ async function measureData(
 }
 
 interface EnvFiles {
-  /** Those that set CONVEX_URL or TIMESCALE_URL. */
+  /** Each env file, with those of CONVEX_URL and TIMESCALE_URL that it sets. */
   readonly setting: readonly EnvFile[];
-  /** What counts, of the keys that are asked for: the first file that sets one. */
+  /** The effective value of each relevant key, from the first env file that sets it. */
   readonly values: Readonly<Record<string, string>>;
 }
 
@@ -316,7 +327,10 @@ function fileProblems(files: EnvFiles, settings: MoveSettings): string[] {
     : [];
 }
 
-/** After the move the platform's app looks for data where its own switches say. */
+/**
+ * Reports `TIMESCALE_*` flags that differ between legacy and the platform. They select Convex or Postgres, so after the
+ * move the platform's app would read from the wrong database.
+ */
 function storeProblems(legacy: readonly SwitchOn[], { switchesOn: platform }: MoveSettings): string[] {
   return TIMESCALE_SWITCHES.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>

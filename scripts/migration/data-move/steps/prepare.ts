@@ -1,18 +1,22 @@
-/** What takes long and can be done while everything still runs, so the freeze is short. */
+/** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
 import { rm } from "node:fs/promises";
 import { estimateHalt, snapshotBytes } from "../estimate";
 import { formatEstimateSummary } from "../estimate-text";
 import { refusal, type Step } from "../step";
 import { listed, requireExportedRows } from "./data";
 
-/** The freeze has two of these: what is wrong with them, an old backend say, is known while everybody trades. */
+/**
+ * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
+ * before trading is halted.
+ */
 export const trial: Step<"trial"> = {
   id: "trial",
   title: "Run a trial export of legacy's Convex",
   phase: "prepare",
   readOnly: true,
   async run({ world, file, attempts, say, maybe, move, settings, measurements = [] }) {
-    // Of a move that an earlier version began, and that is further on.
+    // Skip the trial if an earlier release, which lacked this step, started the move and has already reached the
+    // freeze.
     if (attempts("stop") > 0) return { seconds: null };
     const path = file("trial.zip");
     const began = world.clock.now().getTime();
@@ -51,7 +55,7 @@ export const keepTarget: Step<"keep-target"> = {
     const path = file("target-before.zip");
     const counts = await world.target.counts();
     await world.target.exportTo(path);
-    // The way back is only as good as this file.
+    // Validate the backup: an undo restores the platform's Convex from it.
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw refusal([

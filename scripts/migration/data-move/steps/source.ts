@@ -1,4 +1,4 @@
-/** Checks that the legacy host is still on its own Convex, and no other client on the platform's. */
+/** Checks that the legacy host still uses its own Convex, and that no other client writes to the platform's. */
 import { existsSync } from "node:fs";
 import { refusal, type MoveSettings, type StepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
@@ -8,7 +8,10 @@ import { WRITERS, describeUnknownConvex, type HostStatus, type Writer } from "..
 
 const LOOPBACK = ["localhost", "127.0.0.1", "[::1]"];
 
-/** On its own host, a Convex is also localhost. */
+/**
+ * Returns whether a URL used on the legacy host points at legacy's own Convex. A loopback address counts as that host's
+ * address.
+ */
 export function isSource(url: string, { sourceUrl, hostAddress }: MoveSettings): boolean {
   if (!URL.canParse(url)) return false;
   const [one, other] = [new URL(url), new URL(sourceUrl)];
@@ -18,11 +21,17 @@ export function isSource(url: string, { sourceUrl, hostAddress }: MoveSettings):
 
 export interface SwitchOn {
   readonly key: string;
-  /** Writers with the switch in their environment alone: set by a unit or a shell, or by a file when they started. Empty when an env file sets it. */
+  /**
+   * The running processes that have the flag enabled although no env file enables it: it came from a systemd unit, a
+   * shell, or an earlier version of a file. Empty if an env file enables it.
+   */
   readonly onlyOf: readonly Writer[];
 }
 
-/** TIMESCALE_ switches that an env file or the environment of a running writer turns on. @param values of the env files */
+/**
+ * Returns the `TIMESCALE_*` flags that are enabled in an env file or in a running legacy process.
+ * @param values the effective values of the env files
+ */
 export function switchesOn(values: Readonly<Record<string, string>>, host: HostStatus | undefined): SwitchOn[] {
   return TIMESCALE_SWITCHES.flatMap((key) => {
     const running = WRITERS.filter((writer) => isOn(host?.writers[writer].variables[key]));
@@ -32,9 +41,10 @@ export function switchesOn(values: Readonly<Record<string, string>>, host: HostS
 }
 
 /**
- * The legacy host may resolve a name differently: its processes must not be pointed at a Convex without the data.
- * @param imported whether it has this move's import: before that both may have none, which proves nothing
- * @throws UserError unless the legacy host finds at dataMove.convexUrl the Convex that this machine imported into
+ * Verifies that `dataMove.convexUrl` leads from the legacy host to the platform's Convex, by comparing import ids. That
+ * host may resolve the name differently, and its processes must not be pointed at a Convex without the data.
+ * @param imported whether this move's import has completed. Before that, both lists may be empty, which proves nothing
+ * @throws UserError if the legacy host reaches a different Convex, or none
  */
 export async function foundFromHost(
   { world, settings }: Pick<StepContext, "world" | "settings">,
@@ -63,7 +73,7 @@ export async function foundFromHost(
     ]);
 }
 
-/** Why the platform's Convex is in use by the platform itself, and what to do first. */
+/** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
 export function ownerProblems(owners: Owners, { commands }: MoveSettings): string[] {
   return [
     ...(owners.worker === "nomad"
@@ -79,15 +89,18 @@ export function ownerProblems(owners: Owners, { commands }: MoveSettings): strin
   ];
 }
 
-/** @throws UserError while the platform's worker or API writes into what would be replaced, or when nobody can say */
+/**
+ * Verifies that neither the worker nor the traffic is assigned to Nomad, which would write to the data being replaced.
+ * @throws UserError if either is; also throws if Consul cannot be read
+ */
 export async function requireLegacyOwner({ keys }: World, settings: MoveSettings): Promise<void> {
   const problems = ownerProblems(await keys.owners(), settings);
   if (problems.length > 0) throw refusal(problems);
 }
 
 /**
- * Starts the legacy worker only while legacy is the owner, which is checked right before and right after the start: the
- * guardian or an operator may have given the worker away.
+ * Starts the given legacy processes. For the worker, checks just before and just after the start that legacy owns it,
+ * because the guardian or an operator may have reassigned it.
  */
 export async function startWriters(
   { world, settings }: Pick<StepContext, "world" | "settings">,
@@ -95,7 +108,7 @@ export async function startWriters(
 ): Promise<void> {
   const mustOwn = async (done: string): Promise<void> => {
     const { worker } = await world.keys.owners();
-    // Without that key nobody but legacy can run it.
+    // If the worker-owner key does not exist, only legacy can run the worker.
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await world.host.stop("worker");
     throw refusal([
@@ -109,7 +122,10 @@ export async function startWriters(
   if (startsWorker) await mustOwn("It was stopped again");
 }
 
-/** A process may exit right after its start. @throws UserError when one of `wanted` is not running */
+/**
+ * Verifies that started legacy processes are still running, since one may exit right after its start.
+ * @throws UserError if any of `wanted` is not running
+ */
 export async function requireRunning({ host }: World, wanted: readonly Writer[]): Promise<void> {
   const { writers } = await host.inspect();
   const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
@@ -123,8 +139,8 @@ export async function requireRunning({ host }: World, wanted: readonly Writer[])
 }
 
 /**
- * Before legacy goes back to its own Convex: nothing of it was lost since the move.
- * @throws UserError with what differs from the snapshot that was kept
+ * Verifies that legacy's own Convex still matches the move's snapshot, before an undo points legacy back at it.
+ * @throws UserError listing the differences
  */
 export async function requireSourceUnchanged({ world, fact, settings, say }: StepContext): Promise<void> {
   const { file, tables } = fact("export");
@@ -147,7 +163,7 @@ export async function requireSourceUnchanged({ world, fact, settings, say }: Ste
   say(`legacy's own Convex matches the move's snapshot: ${tables.length} tables`);
 }
 
-/** Of the move's env files, what does not name legacy's own Convex: a sentence each. */
+/** Returns a problem for each of the move's env files whose CONVEX_URL does not point at legacy's own Convex. */
 export async function filesElsewhere({ world, settings, maybe }: StepContext): Promise<string[]> {
   const found: { readonly path: string; readonly url: string }[] = [];
   for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
@@ -155,7 +171,8 @@ export async function filesElsewhere({ world, settings, maybe }: StepContext): P
     const { [CONVEX_KEY]: url } = await world.host.envValues(path, [CONVEX_KEY]);
     if (url !== undefined) found.push({ path, url });
   }
-  // The first file counts. A later one may name any Convex but the one that is about to be emptied.
+  // The first file takes precedence. Later files may name any Convex except the platform's, which is about to be
+  // emptied.
   return found.flatMap(({ path, url }, index) =>
     isSource(url, settings) || (index > 0 && url !== settings.convexUrl)
       ? []
@@ -165,7 +182,7 @@ export async function filesElsewhere({ world, settings, maybe }: StepContext): P
   );
 }
 
-/** Of the writers that run, which write elsewhere than into legacy's own Convex: a sentence each. */
+/** Returns a problem for each running legacy process whose CONVEX_URL is unknown, or is not legacy's own Convex. */
 export async function writersElsewhere({
   world,
   settings,
@@ -184,7 +201,10 @@ export async function writersElsewhere({
   });
 }
 
-/** Of env files and of writers that run, what still names the platform's database of TIMESCALE_URL: a sentence each, without the address, which holds a password. */
+/**
+ * Returns a problem for each env file and running process whose TIMESCALE_URL still points at the platform's database.
+ * The messages omit the URL, which contains a password.
+ */
 export async function databaseInUse({ world, settings }: StepContext, target: string): Promise<string[]> {
   const [{ writers }, ...files] = await Promise.all([
     world.host.inspect(),
@@ -208,7 +228,10 @@ export async function databaseInUse({ world, settings }: StepContext, target: st
   ];
 }
 
-/** Whether another move was made since this one's first look: a sentence, or none. */
+/**
+ * Returns a problem if the evidence in Consul has changed since this move's preflight, as it does when another move has
+ * run.
+ */
 async function anotherEvidence({ world, fact }: StepContext): Promise<string[]> {
   const before = fact("preflight").evidence;
   const { verdict = null, record = null } = await world.keys.evidence();
@@ -222,9 +245,9 @@ async function anotherEvidence({ world, fact }: StepContext): Promise<string[]> 
 }
 
 /**
- * A move that is resumed may be hours old. Before legacy stops, and before the platform's Convex is
- * replaced, what preflight saw must still be true.
- * @throws UserError with everything that has changed
+ * Verifies that the preflight's findings still hold, because a resumed move may be hours old. Called before legacy is
+ * stopped, and before the platform's Convex is replaced.
+ * @throws UserError listing everything that has changed
  */
 export async function asPreflightSaw(context: StepContext): Promise<void> {
   const { world, settings, fact, attempts } = context;
@@ -235,7 +258,7 @@ export async function asPreflightSaw(context: StepContext): Promise<void> {
     writersElsewhere(context),
   ]);
   const problems = [...ownerProblems(owners, settings), ...files, ...writers, ...evidence];
-  // Once an import began, the rows there are this move's own.
+  // Skip this comparison when the import is retried: the first attempt has changed the row counts itself.
   if (attempts("import") <= 1) {
     const { counts } = fact("keep-target");
     const now = await world.target.counts();

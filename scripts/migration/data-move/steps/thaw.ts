@@ -1,4 +1,7 @@
-/** Records the proof, points the legacy processes at the new Convex, and starts them again. */
+/**
+ * The final steps of a data move: record the evidence, point the legacy processes at the platform's Convex, and restart
+ * them.
+ */
 import { pollUntil } from "../../../command/poll";
 import { CONVEX_KEY, TIMESCALE_KEY, effectiveValues } from "../../../systems/legacy/variables";
 import { withAssignmentsOf, withValues } from "../env-file";
@@ -11,7 +14,10 @@ import { foundFromHost, requireRunning, startWriters } from "./source";
 
 const LOOK_EVERY_MS = 2_000;
 const GIVEN_UP = "given-up.zip";
-/** The switch follows the proof at once. A move that is resumed later than this compares every byte again. */
+/**
+ * How long the comparison in the "evidence" step stays valid. The URL switch normally follows immediately; a move that
+ * resumes later repeats the full comparison.
+ */
 const PROOF_LASTS_MS = 10 * 60_000;
 
 export const evidence: Step<"evidence"> = {
@@ -30,10 +36,10 @@ export const evidence: Step<"evidence"> = {
   },
 };
 
-/** Backup of an env file, beside it. */
+/** Returns the path of an env file's backup, in the same folder. */
 const backupOf = (path: string, move: string): string => `${path}.before-move-${move}`;
 
-/** New values of the keys. Secrets. */
+/** Returns the new CONVEX_URL and, if its database is moved, the new TIMESCALE_URL. Treat the values as secrets. */
 async function newValues({ world, fact, settings }: StepContext): Promise<Readonly<Record<string, string>>> {
   return {
     [CONVEX_KEY]: settings.convexUrl,
@@ -41,7 +47,7 @@ async function newValues({ world, fact, settings }: StepContext): Promise<Readon
   };
 }
 
-/** Hides the address of a database, which holds a password. */
+/** Formats an assignment for a message. Redacts the database URL, which contains a password. */
 const shown = (key: string, value: string | undefined): string =>
   `${key}=${value === undefined ? "nothing" : key === CONVEX_KEY ? value : "another address"}`;
 
@@ -50,7 +56,7 @@ async function proofIsFresh(context: StepContext): Promise<void> {
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= PROOF_LASTS_MS)
     return requireFrozen(context);
-  // An attempt that broke off may have changed the address of legacy's database already.
+  // An interrupted attempt may already have changed TIMESCALE_URL, so compare the databases only on the first attempt.
   const database = fact("preflight").timescale && attempts("switch") === 1;
   if (fact("preflight").timescale && !database)
     say(
@@ -95,7 +101,7 @@ export const switchUrl: Step<"switch"> = {
             `Fix: correct it manually, and resume the move`,
         );
     }
-    // A file that was added or edited since may take precedence over those that were changed.
+    // An env file that was added or edited since the preflight may override the files changed here.
     const effective = await effectiveValues(world.host, settings, Object.keys(values));
     const other = Object.keys(values).filter((key) => effective[key] !== values[key]);
     if (other.length > 0)
@@ -117,7 +123,8 @@ export const switchUrl: Step<"switch"> = {
           database === undefined
             ? undefined
             : await world.timescale?.targetUrl().catch((error: Error) => {
-                // Legacy must not wait for Vault, which is asked again before anything is emptied.
+                // A secret store outage must not delay legacy's restart. This check is repeated before the database is
+                // emptied.
                 say(
                   `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_KEY} could not be checked (${error.message}): check it manually`,
                 );
@@ -197,7 +204,7 @@ export const start: Step<"start"> = {
     return { at };
   },
   async undo({ world, file, say, maybe, move, settings }) {
-    // Asked first: legacy must not stay stopped because a Convex is gone.
+    // Check reachability first: an unreachable Convex must not make the undo fail while legacy is stopped.
     const gone = await world.target.answers().then(
       () => undefined,
       (error: Error) => error.message,
@@ -211,7 +218,7 @@ export const start: Step<"start"> = {
       );
       return "left";
     }
-    // What was written since is in no other place, and is about to be replaced.
+    // Export the writes since the thaw: they exist only in the platform's Convex, which is about to be replaced.
     const path = file(GIVEN_UP);
     const counts = await world.target.counts();
     await world.target.exportTo(path);
@@ -249,7 +256,7 @@ export const writing: Step<"writing"> = {
   async run({ world, fact, settings, signal }) {
     const { counts, newestRun } = fact("quiet");
     if (!fact("preflight").running.includes("worker")) return { run: null };
-    // Compared with the newest that was imported: both times are of one clock, the legacy host's.
+    // Compare with the newest imported run, not the local time: both timestamps then come from the legacy host's clock.
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
     const run = await pollUntil(() => world.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,
@@ -284,7 +291,7 @@ export const resumeTrading: Step<"resume-trading"> = {
   },
 };
 
-/** Again, now that the freeze is over and its length is known. */
+/** Rewrites the evidence record in Consul, now that the freeze has ended and its duration is known. */
 export const record: Step<"record"> = {
   id: "record",
   title: "Complete the record",

@@ -1,4 +1,4 @@
-/** Tells the receivers of the guardian's alerts that a freeze begins, in the same form. */
+/** Announces the start of a freeze to the receivers of the guardian's alerts, in the guardian's alert format. */
 import { needsToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/destination.mjs";
 import { request } from "../../../systems/http";
 import type { World } from "../world";
@@ -14,7 +14,7 @@ export function announcer({
   readonly alerts: DestinationSettings;
   readonly environment: string;
   readonly readSecret: (field: string) => Promise<string | undefined>;
-  /** Translates the destination's URL for this machine. */
+  /** Translates the destination's URL to one that is reachable from this machine. */
   readonly reach: (url: string) => string;
   readonly now: () => Date;
   readonly signal?: AbortSignal;

@@ -1,4 +1,7 @@
-/** The app's Convex functions at the pinned revision: out of git's objects, so nothing uncommitted is deployed. */
+/**
+ * Obtains the app's Convex functions at the pinned revision. They are read from Git objects, so uncommitted changes are
+ * never deployed.
+ */
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cp, mkdir, rm } from "node:fs/promises";
@@ -15,20 +18,26 @@ import { refuseExampleHost } from "../../../systems/example-hosts";
 type Pinned = NonNullable<Environment["dataMove"]["app"]>;
 
 const SETTINGS = "convex.json";
-/** Where functions are when convex.json does not say it. */
+/** Default folder of the Convex functions, used unless convex.json names another. */
 const FUNCTIONS = "convex/";
 
 export interface AppSourceOptions {
-  /** A checkout to take it from instead. It must have the pinned commit; where the environment pins none, its own last commit is taken. */
+  /**
+   * A local app checkout to use instead of the configured source. It must contain the pinned commit; if none is pinned,
+   * its HEAD is used.
+   */
   readonly checkout?: string;
-  /** Where what was fetched is kept. */
+  /** Path of the bare Git repository that caches fetched commits. */
   readonly cache: string;
-  /** For git: its home, its agent. */
+  /** Environment variables for git, such as HOME and the SSH agent's socket. */
   readonly variables: Variables;
   readonly signal?: AbortSignal;
 }
 
-/** @throws Error when the checkout is none */
+/**
+ * Selects the source of the app's functions: a local checkout, a folder or a Git repository.
+ * @throws Error if `checkout` is not a Git checkout
+ */
 export async function appSource(
   pinned: Pinned | undefined,
   { checkout, cache, variables, signal }: AppSourceOptions,
@@ -39,7 +48,10 @@ export async function appSource(
   return pinned.from === "folder" ? ofFolder(resolve(pinned.folder), pinned.folder) : ofRepository(pinned, cache, git);
 }
 
-/** Fails only when it is used: an undo needs no functions, and preflight lists this among its other problems. */
+/**
+ * Rejects because no app source is configured. The error is deferred until the source is used: an undo needs no
+ * functions, and the preflight lists it with its other problems.
+ */
 const refuseUnknownApp = (): Promise<never> =>
   Promise.reject(
     new Error(
@@ -54,7 +66,7 @@ type Git = (args: readonly string[]) => Promise<string>;
 function gitIn(variables: Variables, signal: AbortSignal | undefined): Git {
   return async (args) => {
     try {
-      // Nobody is there to be asked for a password.
+      // Disable git's password prompt, since the command runs non-interactively.
       const { stdout } = await promisify(execFile)("git", [...args], {
         signal,
         maxBuffer: 2 ** 24,
@@ -123,7 +135,7 @@ function ofRepository(
       );
     if (await has()) return;
     refuseExampleHost(repository);
-    // Not every server gives a commit by its id: then all of its branches.
+    // Some Git servers refuse to fetch a commit by id, so fall back to fetching all branches.
     await git(["-C", cache, "fetch", "--quiet", "--depth", "1", repository, revision]).catch(() =>
       git(["-C", cache, "fetch", "--quiet", repository, "+refs/heads/*:refs/heads/*"]),
     );
@@ -167,7 +179,7 @@ function ofFolder(folder: string, name: string): AppSource {
 
 const settingsSchema = z.object({ functions: z.string().optional() });
 
-/** Paths that a deploy reads. */
+/** Returns the repository paths that a Convex deploy needs: the functions folder and, if present, convex.json. */
 async function functionsOf(git: Git, repository: string, revision: string): Promise<string[]> {
   const at = (path: string): Promise<string> =>
     git(["-C", repository, "ls-tree", "--name-only", revision, "--", path.replace(/\/$/, "")]);

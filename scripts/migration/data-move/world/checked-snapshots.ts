@@ -1,11 +1,17 @@
-/** Snapshots that were checked are not checked again while their file is what it was: each look at a GiB lengthens the freeze. */
+/**
+ * Caches successful snapshot validations while the file's size and modification time are unchanged, because
+ * revalidating a large snapshot lengthens the freeze.
+ */
 import { stat } from "node:fs/promises";
 import type { SnapshotReport } from "../../../data/snapshot/types";
 import { validateSnapshot, type ValidateOptions } from "../../../data/snapshot/validate";
 
 export type CheckSnapshot = (file: string, options?: Pick<ValidateOptions, "filesRequired">) => Promise<SnapshotReport>;
 
-/** @param check what really looks */
+/**
+ * Returns a snapshot validator that caches successful results.
+ * @param check the underlying validator
+ */
 export function checkedSnapshots(
   options: ValidateOptions,
   check: typeof validateSnapshot = validateSnapshot,

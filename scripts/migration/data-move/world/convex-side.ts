@@ -1,4 +1,4 @@
-/** A running Convex as a move uses it, by the commands' own functions. */
+/** Implements `ConvexSide` with the functions behind the `gvfx data` commands. */
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -13,11 +13,13 @@ import { estimateBytes } from "../../../data/convex/size";
 import type { ConvexSide } from "../world";
 import type { CheckSnapshot } from "./checked-snapshots";
 
-/** An import of a GiB takes minutes, and says how far it is every few seconds. */
+/**
+ * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.
+ */
 const LOOK_EVERY_MS = 1_000;
 
 export interface ConvexSideOptions {
-  /** Where uploads are recorded, so one which broke off goes on. */
+  /** Folder that records uploads, so that an interrupted upload can resume. */
   readonly recordFolder: string;
   readonly criticalTables: readonly string[];
   readonly check: CheckSnapshot;
@@ -36,7 +38,7 @@ export function convexSide(
     address,
     async answers() {
       await instance.version();
-      // By the admin key, which /version does not ask for.
+      // Listing the tables verifies the admin key, which /version does not require.
       await instance.tables();
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
@@ -53,7 +55,7 @@ export function convexSide(
     setVariable: (name, value) => cli.setEnvironment({ [name]: value }),
     removeVariable: (name) => cli.removeEnvironment(name),
     async exportTo(file) {
-      // An earlier attempt's may be older than what Convex holds now.
+      // Remove any export from an earlier attempt: it may be out of date.
       await rm(file, { force: true });
       await exportSnapshot(instance, cli, file, { progress, signal });
     },
@@ -92,7 +94,10 @@ export function convexSide(
     },
   };
 
-  /** One that a killed command left behind goes on by itself, and two at once would mix. Its own is followed by importSnapshot. */
+  /**
+   * Waits for an import that a killed command left running, because concurrent imports would mix their data. Does not
+   * wait for the move's own import of legacy.zip, which `importSnapshot` resumes.
+   */
   async function othersImport(file: string): Promise<void> {
     const running = async (): Promise<boolean> =>
       (await instance.imports()).some(({ state }) => state === "in_progress");

@@ -1,13 +1,18 @@
-/** Which Convex the legacy host finds at an address, asked by curl on that host. */
+/**
+ * Identifies the Convex instance that the legacy host reaches at a URL, by listing its imports with curl on that host.
+ */
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { World } from "../world";
 import { FUNCTIONS, checkoutRunner } from "../../../systems/legacy/shell";
 import { functionUrl } from "../../../systems/convex/functions";
 
-/** The same question as ConvexInstance.imports asks. */
+/** Request body that lists Convex's imports: the same query as in `ConvexInstance.imports`. */
 const QUESTION = JSON.stringify({ path: "_system/cli/queryImport:list", args: [{}], format: "convex_encoded_json" });
-/** A backend that has just begun takes its time; nobody is served meanwhile. */
+/**
+ * Timeout for the curl request. A Convex backend that has just started responds slowly, and serves no users in the
+ * meantime.
+ */
 const WITHIN_SECONDS = 30;
 
 const answerSchema = z.object({
@@ -17,7 +22,10 @@ const answerSchema = z.object({
 
 export interface HostConvexOptions {
   readonly checkout: string;
-  /** The platform's: it goes to the host by standard input, and to curl likewise, so no list of processes shows it. */
+  /**
+   * Returns the platform's Convex admin key. It is passed to the host and to curl on standard input, so it never
+   * appears in a process list.
+   */
   readonly adminKey: () => Promise<string>;
   /** Runs a script on the legacy host. */
   readonly run: (script: string) => Promise<readonly string[]>;
@@ -42,7 +50,10 @@ export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions):
   };
 }
 
-/** answer <base64 of the answer, and of its status in a line of its own> */
+/**
+ * Returns a script that queries Convex's imports and prints "answer <base64>". The encoded text is the response body,
+ * followed by a line with the HTTP status.
+ */
 function askScript(url: string, key: string): string {
   return `${FUNCTIONS}
 answer=$(curl -sS -m ${WITHIN_SECONDS} -w '\\n%{http_code}' -K - <<'GVFX_END_OF_CURL'
@@ -55,5 +66,5 @@ GVFX_END_OF_CURL
 echo "answer $(field "$answer")"`;
 }
 
-/** As curl's own file of options quotes. */
+/** Quotes a value for a curl config file. */
 const inCurl = (text: string): string => `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;

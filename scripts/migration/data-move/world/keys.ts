@@ -1,4 +1,7 @@
-/** The cutover's keys in Consul: who runs the worker, where users land, the trading halt, and the evidence of this gate. */
+/**
+ * Accesses the Consul keys that a data move uses: the worker's owner, the traffic switch, the trading halt, and the
+ * move's evidence.
+ */
 import type { KvPaths } from "../../../../contracts/kv";
 import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record.mjs";
 import { AccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
@@ -6,10 +9,13 @@ import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-rights";
 import type { Evidence, Keys } from "../world";
 
-/** As constructs/cutover/evidence.ts names it. */
+/** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
 export const GATE = "data-move";
 
-/** @param addresses of several servers, or one; each request goes to the first that answers */
+/**
+ * Creates a client for the data move's Consul keys.
+ * @param addresses one or more Consul servers; each request goes to the first that responds
+ */
 export function consulKeys(
   addresses: readonly string[],
   token: string,
@@ -26,7 +32,7 @@ export function consulKeys(
     },
     async halt() {
       const value = await read(paths.tradingHalt).catch((error: unknown) => {
-        // A cluster that an earlier release deployed grants no access to the key, and has no halts.
+        // A cluster deployed by an earlier release denies access to this key, and does not support trading halts.
         if (!(error instanceof AccessDenied)) throw error;
         return undefined;
       });
@@ -37,7 +43,7 @@ export function consulKeys(
       return { verdict, record };
     },
     unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
-    // Both or neither: a verdict must not stand beside another move's record.
+    // Write both keys atomically, so that a verdict is never paired with another move's record.
     setEvidence: ({ verdict, record }) => kv.writeAll(paths.evidence, { [GATE]: verdict, [`${GATE}.record`]: record }),
   };
 }

@@ -1,20 +1,25 @@
-/** What the Timescale extension adds to a database, and what becomes of it in a Postgres without the extension. */
+/** Finds the database objects that depend on the Timescale extension, which the platform's Postgres does not have. */
 
 export interface ExtensionObjects {
-  /** Their rows are in chunks of another schema, which pg_dump would leave out. */
+  /** Hypertables need a separate copy: their rows are stored in chunks in another schema, which pg_dump would omit. */
   readonly hypertables: readonly { readonly name: string; readonly columns: string }[];
-  /** Continuous aggregates, and views that need one or a function of the extension. */
+  /** Continuous aggregates, and views that depend on one or on a function of the extension. */
   readonly views: readonly string[];
-  /** All that is not copied, a phrase each. */
+  /** A description of each object that is not copied. */
   readonly leftBehind: readonly string[];
 }
 
-/** pg_dump's lines for the extension's own triggers on a hypertable, as an extended regular expression. */
+/**
+ * Extended regular expression that matches pg_dump's statements for the triggers that Timescale adds to a hypertable.
+ */
 export const EXTENSION_TRIGGER = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
 
 export const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
-/** Names are qualified and quoted. @param query of the source database */
+/**
+ * Lists the objects that depend on Timescale, with schema-qualified, quoted names.
+ * @param query runs SQL in the source database
+ */
 export async function readExtensionObjects(
   query: (sql: string) => Promise<readonly string[]>,
   schema: string,
@@ -30,7 +35,10 @@ export async function readExtensionObjects(
   };
 }
 
-/** Jobs below 1000 are the extension's own, such as telemetry. */
+/**
+ * Returns the query that lists Timescale-dependent objects as JSON arrays of kind, name and detail. Skips job ids below
+ * 1000, which are the extension's internal jobs, such as telemetry.
+ */
 const objectsSql = (schema: string): string => `
 WITH RECURSIVE aggregates AS (
   SELECT format('%I.%I', view_schema, view_name)::regclass::oid AS oid FROM timescaledb_information.continuous_aggregates

@@ -1,7 +1,6 @@
 /**
- * The app's Postgres, moved by pg_dump and psql on the legacy host,
- * which reaches both databases. Passwords go there by standard input and to the
- * programs by environment.
+ * Copies the app's Postgres database by running pg_dump and psql on the legacy host, which can reach both servers.
+ * Passwords are sent to the host on standard input, and to the programs in environment variables.
  */
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
@@ -13,16 +12,22 @@ import { EXTENSION_TRIGGER, literal, readExtensionObjects } from "./timescale-ex
 
 type Named = NonNullable<Environment["dataMove"]["timescale"]>;
 const PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
-/** Requests of the platform's API queue behind a statement that waits for a lock. */
+/**
+ * Postgres `lock_timeout` for the copy. It is limited because the platform API's queries queue behind a statement that
+ * waits for a lock.
+ */
 const LOCK_TIMEOUT = "30s";
 const INSTALL_CLIENT = "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
 
 export interface TimescaleOptions {
   readonly named: Named;
   readonly checkout: string;
-  /** TIMESCALE_URL of the legacy processes. */
+  /** Returns the legacy processes' TIMESCALE_URL. */
   readonly sourceUrl: () => Promise<string | undefined>;
-  /** TIMESCALE_URL of the platform's. @throws Error when the secret store does not give it */
+  /**
+   * Returns the platform's TIMESCALE_URL.
+   * @throws Error if it cannot be read from the secret store
+   */
   readonly targetUrl: () => Promise<string>;
   /** Runs a script on the legacy host. */
   readonly run: ScriptRunner;
@@ -41,15 +46,18 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       `SELECT format('DROP TABLE IF EXISTS %I.%I CASCADE', n.nspname, c.relname) FROM ${tables} \\gexec`,
     ));
   const extensionObjects = () => readExtensionObjects((sql) => psql("legacy", sql), named.schema);
-  /** Drops the tables that the copy brings, and only empties the others: a running API creates its tables once, and fails without them. */
+  /**
+   * Returns SQL that drops the target's tables that the copy recreates, and truncates the rest. Those must remain,
+   * because a running API creates its tables only once, and fails without them.
+   */
   const makeRoomSql = async (): Promise<string> => {
     const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(literal).join(", ")}]::name[]`;
     const verb = `CASE WHEN c.relname = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
     return `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`;
   };
   /**
-   * One transaction in the target, whose COMMIT is sent only after every dump has succeeded.
-   * A rehearsal creates the tables without rows, and rolls back.
+   * Copies the database in one transaction on the target, and commits only after every dump has succeeded. A rehearsal
+   * creates the tables without rows, and rolls back.
    */
   const transfer = async (mode: "copy" | "rehearsal"): Promise<void> => {
     const [from, to, makeRoom, { hypertables, views }] = await Promise.all([
@@ -59,7 +67,7 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       extensionObjects(),
     ]);
     const print = (sql: string): string => `printf '%s\\n' ${quoted(sql)}`;
-    // By table, so the schema itself is left as it is.
+    // Select by `--table`, so that the dump does not recreate the schema itself.
     const dump = [
       "pg_dump -w --no-owner --no-privileges",
       `--table=${quoted(`"${named.schema}".*`)}`,
@@ -68,14 +76,14 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
     ].join(" ");
     const rows = [
       `${dump} --section=data`,
-      // A query reads all chunks, compressed ones too.
+      // Copy each hypertable with a SELECT, which reads all of its chunks, including compressed ones.
       ...hypertables.flatMap(({ name, columns }) => [
         print(`COPY ${name} (${columns}) FROM stdin;`),
         `${PSQL} -c ${quoted(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
         print("\\."),
       ]),
     ];
-    // Variables of a subshell: arguments of env would be seen in the list of processes.
+    // Export the credentials in subshells: as arguments of `env`, they would be visible in the process list.
     await bash(`(
 ${exportConnection(from)}
 ${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${makeRoom}`)}
@@ -90,7 +98,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       bash("pg_dump --version"),
       ...(["legacy", "nomad"] as const).map((side) => psql(side, "SHOW server_version")),
     ]);
-    // It also dumps the target, which is the way to undo a move.
+    // pg_dump must support both servers' versions, because it also backs up the target for an undo.
     const needed = Math.max(...servers.map(([version]) => majorVersion(version)));
     if (!(majorVersion(client) >= needed))
       return [`the legacy host has ${client}, which cannot dump a server of version ${needed}. Fix: ${INSTALL_CLIENT}`];
@@ -124,7 +132,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
         return [
           `the login shell on the legacy host does not find ${missing.join(" and ")}, which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT}`,
         ];
-      // Outside `ask`: a secret that cannot be read is not a database that cannot be reached.
+      // Read the secret outside `queryOrReport`, so that a secret store failure is not reported as an unreachable
+      // database.
       await targetUrl();
       const ask = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {
@@ -143,7 +152,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
         problems.push(
           `the user of TIMESCALE_URL may not read ${unreadable.join(", ")}, so the copy would fail. Fix: GRANT SELECT on them to that user`,
         );
-      // The platform's app makes its tables when it starts: empty ones are in nobody's way.
+      // Only tables with rows are a conflict: the platform's app creates empty tables at startup.
       const there = await ask(
         "nomad",
         `SELECT format('SELECT %L WHERE EXISTS (SELECT FROM %I.%I)', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
@@ -157,7 +166,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       return problems;
     },
     async bytes() {
-      // A hypertable keeps its rows in chunks, which are tables of the extension's own schema.
+      // Include `_timescaledb_internal`: a hypertable stores its rows in chunk tables in that schema.
       const [bytes] = await psql(
         "legacy",
         `SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname IN (${literal(named.schema)}, '_timescaledb_internal') AND c.relkind = 'r'`,
@@ -180,7 +189,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     },
     async keep(name) {
       const file = `./${name}`;
-      // Read back before it counts: it is about to be all that there is.
+      // Verify the dump before renaming it, because it is about to become the only copy of this data.
       await bash(`umask 077
 export ${await target()}
 pg_dump --format=custom --table=${quoted(`"${named.schema}".*`)} --no-owner --no-privileges --file=${quoted(`${file}.part`)}
