@@ -1,4 +1,4 @@
-// Once in each process of the quick tests, which takes one file after the other.
+// Runs once in each process of the quick tests. A process runs several test files in turn.
 import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,14 +8,14 @@ import { register as readImports } from "tsx/esm/api";
 const TESTS = dirname(fileURLToPath(import.meta.url));
 const require = createRequire(import.meta.url);
 
-// The quick tests must also run on macOS: these stand before the tools that it lacks.
+// The quick tests must also run on macOS, so these programs shadow the tools that it lacks.
 process.env.PATH = `${TESTS}/portable/bin:${process.env.PATH}`;
 
 readRequires();
 readImports();
 process.once("disconnect", () => process.exit());
 
-// What is tested stays loaded. The tests' own modules are anew for each file, so none meets what another left in them.
+// Modules under test stay loaded. The tests' own modules are reloaded for each file, so no file sees another's state.
 const { cache, extensions } = require;
 const read = extensions[".ts"];
 extensions[".ts"] = (module, path) => {
@@ -25,8 +25,9 @@ extensions[".ts"] = (module, path) => {
   return read(module, path);
 };
 
-// Looks where the process began: before a test goes elsewhere.
+// This module reads the working folder on load, so it must load before a test changes folder.
 require("../environments/place");
 
-// Every token of cdktf keeps where it was made, looked up in the source maps: a tenth of the tests' time, and no test reads it.
+// cdktf records a stack trace for every token and resolves it through source maps. That takes a tenth of the tests'
+// time, and no test reads it.
 require("cdktf/lib/tokens/private/stack-trace").captureStackTrace = () => [];

@@ -1,3 +1,6 @@
 "use strict";
-/** Every token of cdktf keeps where it was made, which jest translates frame by frame: a quarter of the tests' time, and no test reads it. */
+/**
+ * Disables the stack trace that cdktf records for every token. Jest translates each frame, which takes a quarter of the
+ * tests' time, and no test reads it.
+ */
 exports.captureStackTrace = () => [];

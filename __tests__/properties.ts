@@ -1,8 +1,8 @@
 /**
- * fast-check, with a seed that is the same for everybody: a change is not failed by what chance finds in other code.
- * `npm run test:explore` looks with a new seed; what it finds is mended, and kept as an example.
+ * fast-check with a fixed seed, so that a change does not fail because of a random finding in other code. `npm run
+ * test:explore` uses a new seed; fix what it finds, and keep the input as an example.
  *
- * GVFX_PROPERTY_SEED: "random", or the seed of a failure to see again (default 20261127).
+ * GVFX_PROPERTY_SEED: "random", or the seed of a failure to reproduce (default 20261127).
  */
 import fc from "fast-check";
 

@@ -1,7 +1,10 @@
 "use strict";
 const LIMIT_MINUTES = 10;
 
-/** Ends a run in which a file has no end, and names it: jest-light-runner knows no testTimeout. */
+/**
+ * Jest reporter that ends the run and names the file when a test file hangs. jest-light-runner does not support
+ * testTimeout.
+ */
 module.exports = class {
   timers = new Map();
 

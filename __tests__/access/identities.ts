@@ -53,7 +53,7 @@ export function all(resources: Resources, type: string): Record<string, unknown>
   return Object.values(resources[type] ?? {});
 }
 
-/** The resource of a type whose `name` (or other field) is this. */
+/** Returns the resource of a type whose `field` equals `name`. */
 export function named(resources: Resources, type: string, name: string, field = "name"): Record<string, unknown> {
   const found = all(resources, type).filter((resource) => resource[field] === name);
   if (found.length !== 1) throw new Error(`${found.length} of ${type} with ${field} ${name}`);

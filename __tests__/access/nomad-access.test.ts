@@ -269,7 +269,7 @@ test("synth is the same every time and holds no secret id", () => {
   expect(text).not.toMatch(/[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/);
 });
 
-/** Everything in a policy that changes something. */
+/** Returns a policy's write permissions. */
 function writes(blocks: readonly PolicyBlock[]): string[] {
   const harmless = new Set(["list-jobs", "read-job", "plan-job", "read-logs", "read-fs", "read", "list"]);
   return blocks.flatMap(({ type, label, fields, blocks: inner }) => [
@@ -281,7 +281,7 @@ function writes(blocks: readonly PolicyBlock[]): string[] {
   ]);
 }
 
-/** Labels that reach further than the namespace's own names. */
+/** Returns the policy labels that match names outside the namespace. */
 function reaches(policies: readonly string[], namespace: string): string[] {
   const outside = ({ type, label, blocks }: PolicyBlock): string[] => [
     ...(type === "namespace" && label !== namespace ? [`namespace "${label}"`] : []),

@@ -1,7 +1,6 @@
 /**
- * Reads the text of a policy back, strictly: a line that is neither a block's
- * header, a field nor a block's end is an error, so a proof about every rule
- * of a policy cannot overlook one.
+ * A block of a parsed ACL policy. Parsing is strict: a line that is not a block header, a field or a block's end is an
+ * error, so a test of every rule cannot overlook one.
  */
 export interface PolicyBlock {
   readonly type: string;
@@ -56,7 +55,7 @@ export function only(blocks: readonly PolicyBlock[], type: string): PolicyBlock 
   return found[0];
 }
 
-/** Label and one field of every block of a type. */
+/** Returns the label and one field of every block of a type. */
 export function labelled(
   blocks: readonly PolicyBlock[],
   type: string,

@@ -1,4 +1,4 @@
-/** The bundle that synth runs is never stale. A copy of the sources is edited, never the sources. */
+/** Tests that the bundle that synth runs is never stale. They edit a copy of the sources. */
 import { spawnSync } from "node:child_process";
 import {
   appendFileSync,

@@ -1,4 +1,4 @@
-/** What gvfx's commands share of how an operator's interrupt is taken. */
+/** Interrupt handling shared by gvfx's commands. */
 import { exitWithError } from "../../scripts/command/exit";
 import { ExitError, Interrupted } from "../../scripts/command/errors";
 import { withInterruptSignal } from "../../scripts/command/interrupt";

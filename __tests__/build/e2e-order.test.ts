@@ -5,7 +5,7 @@ import ByName from "../e2e/by-name.cjs";
 
 const FOLDER = join(__dirname, "..", "e2e");
 
-/** One destroys the lab; the other, after it, makes machines of its own. */
+/** The first destroys the lab; the second creates its own machines. */
 const LAST = ["teardown.e2e.test.ts", "first-deploy.e2e.test.ts"];
 
 test("by name, and what cannot share the lab comes last", () => {

@@ -1,4 +1,4 @@
-/** Generated files are what the code makes, and a change by hand is found. */
+/** Tests that generated files are up to date, and that manual edits are detected. */
 import { spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -20,7 +20,7 @@ import { loadEnvironment } from "../../environments/load";
 
 const root = join(__dirname, "..", "..");
 const committed = join(root, "deploy", "nomad");
-/** Git ignores the JSON files. */
+/** Lists the job files in a folder, except the JSON files, which Git ignores. */
 const jobFiles = (folder: string) =>
   readdirSync(folder)
     .filter((name) => !name.endsWith(".nomad.json"))

@@ -1,4 +1,4 @@
-/** What commands say on the process's own output. */
+/** Formatting of command output. */
 import { wrapSentences, writeStderr, writeStdout } from "../../scripts/command/output";
 
 const { GVFX_ENV } = process.env;

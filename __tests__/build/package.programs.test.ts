@@ -1,4 +1,4 @@
-/** The platform as a package in a folder of one's own, from the files that npm packs. */
+/** The platform as a package in a separate folder, installed from the files that npm packs. */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
   mkdirSync,
@@ -18,7 +18,10 @@ const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-package-")));
 const installed = join(folder, "node_modules", name);
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** As npm installs it, without a network: the packages that it needs are this checkout's, and no other can be found. */
+/**
+ * Installs the package as npm does, but offline: its dependencies come from this checkout, and no other package can be
+ * resolved.
+ */
 beforeAll(() => {
   const [{ filename }] = JSON.parse(
     execFileSync("npm", ["pack", "--json", "--silent", "--pack-destination", folder], { encoding: "utf8" }),
@@ -39,7 +42,7 @@ beforeAll(() => {
   );
 });
 
-/** What npx starts. */
+/** Runs the executable that npx would start. */
 function gvfx(args: readonly string[], GVFX_ENV?: string) {
   const { PATH, HOME } = process.env;
   const { status, stdout, stderr } = spawnSync(join(folder, "node_modules/.bin/gvfx"), args, {

@@ -80,7 +80,7 @@ test("concurrent first runs agree and leave a valid cache", async () => {
 });
 
 test("a bundle that cannot be saved is built in memory", async () => {
-  // Unlike file modes, these stop root too.
+  // Unlike file modes, these obstacles also block root.
   mkdirSync(inPackage("runtime/backup.mjs"));
   writeFileSync(inPackage("dist"), "");
   expect(await load()).toEqual({ text: programText("backup.mjs"), built: true });

@@ -4,11 +4,14 @@ import type { AddressInfo } from "node:net";
 import { AclBootstrap, BOOTSTRAP } from "../../constructs/cluster/acl-bootstrap";
 import { one, synthesize } from "./cluster";
 
-// Real retries, with their pauses.
+// These tests use the real retries and delays.
 
 const SECRET = "0f0e0d0c-0b0a-0908-0706-050403020100";
 
-/** Answers of a Nomad server in turn: a status, or a connection that is cut. The last one stays. */
+/**
+ * Runs the bootstrap against a Nomad double. `answers` are its responses in order: a status code, or "cut" for a
+ * dropped connection. The last one repeats.
+ */
 async function bootstrap(answers: readonly (number | "cut")[], known: () => boolean, patience = 20) {
   const bodies: string[] = [];
   const tokens: (string | undefined)[] = [];

@@ -218,7 +218,7 @@ test("units wait for the tailnet's address, name their files, and require nothin
   expect(unit).not.toMatch(/^(Requires|BindsTo)=/m);
   expect(unit).toContain("OOMScoreAdjust=-900");
   expect(unit).toContain("KillMode=process");
-  // Of ended containers its own alone: others' are not the platform's to remove.
+  // Removes only Nomad's exited containers: the others do not belong to the platform.
   expect(unit).toContain("--filter label=com.hashicorp.nomad.alloc_id --filter status=exited | xargs");
   expect(nomadUnit(env, witness)).not.toMatch(/docker/);
   expect(consulUnit(env, server1)).toMatch(/User=consul\n[\s\S]*AmbientCapabilities=CAP_NET_BIND_SERVICE/);

@@ -13,7 +13,7 @@ const double = (name?: string): NodeDouble => {
 };
 afterAll(() => nodes.forEach((node) => node.remove()));
 
-/** A change of Nomad's configuration, as a deploy would bring it. */
+/** Changes Nomad's configuration in a bundle, as a deploy would. */
 const newConfig = (bundle: string): string => bundle.replace('"min_heartbeat_ttl": "5s"', '"min_heartbeat_ttl": "6s"');
 const newCertificate = (bundle: string): string => bundle.replace("CERTIFICATE of", "RENEWED CERTIFICATE of");
 const newConsulConfig = (bundle: string): string =>
@@ -136,7 +136,7 @@ describe("a restart is refused while the cluster could not lose this server", ()
     const node = await double().settled();
     node.unset("peers.100.64.0.11");
     node.unset("healthy.100.64.0.12");
-    // And the next node is not touched before this one is whole.
+    // The next node is not touched until this one is healthy.
     expect(await node.run("turn", newConfig)).toMatchObject({ restarts: ["nomad"], status: 1 });
   });
 });

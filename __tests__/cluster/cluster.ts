@@ -23,7 +23,7 @@ export function environment(edit: (input: EnvironmentInput) => void = () => unde
   return parseEnvironment("test", input);
 }
 
-/** A witness that exists already: nothing is made at Vultr, and every address is a literal. */
+/** Configures an existing witness, so nothing is created at Vultr and every address is a literal. */
 export function withExistingWitness(input: EnvironmentInput): void {
   input.vultr = { enabled: false, reason: "it exists" };
   input.witness = {
@@ -59,7 +59,7 @@ export function cluster(env: Environment = existing()): Cluster {
   };
 }
 
-/** Secrets that a test can look for. */
+/** Returns recognizable secrets that a test can search for. */
 export function secretsOf(node: ClusterNode): NodeSecrets {
   return {
     certificate: { cert: `CERTIFICATE of ${node.name}\n`, key: `SECRET-KEY of ${node.name}\n` },
@@ -76,7 +76,7 @@ export interface Synthesized {
   readonly locals: Readonly<Record<string, string>>;
 }
 
-/** Synthesizes a stack with validations, and the providers that clusters are made with. */
+/** Synthesizes a stack with validations and the providers that a cluster needs. */
 export function synthesize(build: (stack: TerraformStack) => void): Synthesized {
   const stack = new TerraformStack(Testing.app(), "foundation");
   new RandomProvider(stack, "random");
@@ -88,7 +88,7 @@ export function synthesize(build: (stack: TerraformStack) => void): Synthesized 
   return { text, resource, data, locals };
 }
 
-/** The one resource of a type whose Terraform name begins so. */
+/** Returns the only resource of a type whose Terraform name starts with `prefix`. */
 export function one(of: Synthesized["resource"], type: string, prefix: string): Record<string, unknown> {
   const found = Object.entries(of[type] ?? {}).filter(([id]) => id.startsWith(prefix));
   if (found.length !== 1)

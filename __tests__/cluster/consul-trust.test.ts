@@ -37,7 +37,10 @@ describe("the copy", () => {
   const root = mkdtempSync(join(tmpdir(), "trust-"));
   afterAll(() => rmSync(root, { recursive: true }));
 
-  /** ssh, played: each login has a folder of its own in which /etc lies; the command runs in a real shell. */
+  /**
+   * Installs a double of a program. In the ssh double, each login has its own folder containing /etc, and the command
+   * runs in a real shell.
+   */
   const tool = (name: string, body: string): void => {
     mkdirSync(join(root, "bin"), { recursive: true });
     writeFileSync(join(root, "bin", name), `#!/bin/sh\n${body}\n`);

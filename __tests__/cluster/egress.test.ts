@@ -26,7 +26,7 @@ const withEgress = (more: Partial<EgressInput> = {}): Environment =>
 function files(env: Environment, node: "server1" | "witness"): Readonly<Record<string, string>> {
   const nodes = cluster(env);
   const bundle = nodeBundle(env, nodes[node], nodes.all, secretsOf(nodes[node] as ClusterNode));
-  // No template of Terraform's may be in it.
+  // Throws if the bundle contains a Terraform template.
   bundleText(bundle);
   return Object.fromEntries(
     bundle.filter(({ unit }) => unit === EGRESS_SERVICE).map(({ path, content }) => [path, content]),

@@ -84,7 +84,7 @@ export class FormerAgentDouble extends NodeDouble {
     });
   }
 
-  /** Makes this the only job. */
+  /** Replaces the agent's jobs with this one job. */
   job(ID: string, spec: object = {}, { Namespace = "default", Status = "running" } = {}): void {
     this.respond("jobs", [{ ID, JobSummary: { JobID: ID, Namespace }, Namespace, Status }]);
     this.set(`api.job.${ID.replaceAll("/", ".")}`, JSON.stringify({ ID, ...spec }));

@@ -1,7 +1,6 @@
 /**
- * A node without a machine: the apply script runs under a real /bin/sh in a
- * folder of its own, and what it calls on a node (systemctl, curl, unzip) is
- * played by small programs that read and write that folder.
+ * Double of a node. The apply script runs under a real /bin/sh in a temporary folder. The programs that it calls
+ * (systemctl, curl, unzip) are small doubles that read and write that folder.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -21,7 +20,7 @@ import { Duration } from "../../contracts/units";
 import type { EnvironmentInput } from "../../environments/schema";
 import { cluster, existing, secretsOf, type Cluster } from "./cluster";
 
-/** A script counts whole seconds. */
+/** Short timings for tests. The script counts whole seconds. */
 const TIMINGS: ApplyTimings = {
   peerWait: Duration.seconds(1),
   settleWait: Duration.seconds(1),
@@ -34,7 +33,7 @@ const TIMINGS: ApplyTimings = {
 };
 
 const program = (name: string, version: string): string => `#!/bin/sh\necho '${name} v${version}'\n`;
-/** What the example's archives unpack to; their sums are in the environment of the double. */
+/** Content of the example's archives. Their checksums are in the double's environment. */
 export const NOMAD_PROGRAM = program("Nomad", "2.0.5");
 const CONSUL_PROGRAM = program("Consul", "1.21.4");
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
@@ -59,7 +58,7 @@ case $1 in
     { sh "$WORLD/../var/lib/gvfx-adoption/watchdog"; rm "$WORLD/active.$2"; } </dev/null >/dev/null 2>&1 9>&- & ;;
 esac`;
 
-/** Stands for the trial's Nomad server too. */
+/** Double of unshare. It also simulates the trial start of the Nomad server. */
 const UNSHARE = `
 [ "$3" != true ] || exit 0
 echo '==> Nomad agent started!'
@@ -145,7 +144,7 @@ export class NodeDouble {
     return this.cluster.all.find(({ name }) => name === this.node)!;
   }
 
-  /** A file of the node, path without leading slash. */
+  /** Writes a file on the node. `path` has no leading slash. */
   write(path: string, content: string, mode = 0o644): void {
     const at = join(this.root, path);
     mkdirSync(dirname(at), { recursive: true });
@@ -162,7 +161,7 @@ export class NodeDouble {
     return existsSync(join(this.root, path));
   }
 
-  /** A fact of the world around the script. */
+  /** Sets a piece of simulated state that the doubles read. */
   set(fact: string, value = ""): void {
     writeFileSync(join(this.world, fact), value);
   }
@@ -170,7 +169,7 @@ export class NodeDouble {
     rmSync(join(this.world, fact), { force: true });
   }
 
-  /** A formed, healthy cluster of three in which this node takes part. */
+  /** Simulates a healthy three-server cluster that includes this node. */
   formed(): void {
     const peers = JSON.stringify(this.cluster.all.map(({ address }) => `${address}:4647`));
     for (const { address } of this.cluster.all) {
@@ -222,7 +221,7 @@ export class NodeDouble {
     };
   }
 
-  /** A node that is up to date in a healthy cluster. */
+  /** Brings the node up to date, in a healthy cluster. */
   async settled(): Promise<this> {
     this.formed();
     const { status, output } = await this.run("turn");

@@ -55,9 +55,12 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   "lab exec": "server-1 true",
   "lab break": "kill server-1",
 };
-/** They write into the checkout, start local tools or take their address as an argument. */
+/** Commands that are not run: they write into the checkout, start local tools or take their address as an argument. */
 const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill report"];
-/** They end for another reason: doctor lists the values, init reads no environment, and the others need a lab, GitHub, HCP Terraform, a snapshot or a kit. */
+/**
+ * Commands that fail for another reason: doctor lists the values, init reads no environment, and the others need a lab,
+ * GitHub, HCP Terraform, a snapshot or a kit.
+ */
 const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate|kit (restore|keys))\b/;
 
 const namesBelow = (command: Command): string[] => [

@@ -1,4 +1,4 @@
-/** The frame around every command. */
+/** The wrapper that runs every command: output, exit codes and interrupts. */
 import { Command } from "commander";
 import { createActionFactory, type Handler, type CommandOptions } from "../../scripts/systems/command-context";
 import { runToCompletion } from "../../scripts/command/exit";

@@ -1,4 +1,4 @@
-/** A command as gvfx runs it: what it throws is said, and decides the exit status. */
+/** Runs a command as gvfx does: a thrown error is printed and determines the exit status. */
 import { Command } from "commander";
 import { exitWithError } from "../../scripts/command/exit";
 import { ExitError } from "../../scripts/command/errors";
@@ -8,7 +8,7 @@ export async function parsed(
   args: readonly string[],
   logError: (text: string) => void,
 ): Promise<void> {
-  // Under gvfx, as in earnest: by its name a command knows with what it ends.
+  // Runs under gvfx, as in production, because a command's exit codes depend on its name.
   const [program, typed] = command.name() === "" ? [command, args] : [gvfx(command), [command.name(), ...args]];
   await program.parseAsync([...typed], { from: "user" }).catch((error: unknown) => {
     if (!(error instanceof ExitError)) throw error;

@@ -1,3 +1,6 @@
-/** `expect(…).toThrow(problem("uncommitted", { folder }))`: an error by its id and some of its data, not by its words. */
+/**
+ * Matches an error by its id and part of its data, not by its wording: `expect(…).toThrow(problem("uncommitted", {
+ * folder }))`.
+ */
 export const problem = (id: string, data: Readonly<Record<string, unknown>> = {}): Error =>
   expect.objectContaining({ id, data: expect.objectContaining(data) as unknown }) as Error;

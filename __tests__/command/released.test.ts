@@ -1,4 +1,4 @@
-/** What gvfx's help offered at the release, commit 10bdb83, is there. */
+/** Tests that every command and option in the help of release 10bdb83 still exists. */
 import type { Command } from "commander";
 import { createProgram } from "../../scripts/registry";
 import released from "./released.json";

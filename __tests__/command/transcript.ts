@@ -1,6 +1,7 @@
 /**
- * What a command says, word for word, in one file a command: `transcripts/lease-status.txt`, with a scene for each run that
- * ends otherwise. Tests of what it finds hold to data; its words are read and changed there (`npx jest -u` writes them).
+ * Golden transcripts of command output: one file per command, such as `transcripts/lease-status.txt`, with one scene
+ * per distinct outcome. Other tests assert on data; wording is reviewed and changed in the transcripts (`npx jest -u`
+ * writes them).
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +9,7 @@ import { join } from "node:path";
 
 export const TRANSCRIPTS = join(__dirname, "transcripts");
 
-/** What a command says that asks Consul what else is under way, where a test has no Consul. */
+/** Output of a command that checks Consul for other running operations, in a test without Consul. */
 export const WITHOUT_CONSUL = [
   /^2> (cannot check for a cutover in progress|the claims cannot be read[^]*?may be in progress).*\n/gm,
   "",
@@ -23,10 +24,11 @@ export interface Said {
 }
 
 /**
+ * Compares a run's output with a scene of the command's transcript.
  * @param command its name, as typed after gvfx
- * @param args what followed
- * @param changing what differs from run to run, and what stands for it
- * @param scene what is special about this run, in words that the test's file has too; "" for the one that is as it should be
+ * @param args the arguments after the name
+ * @param changing patterns of text that varies between runs, with their placeholders
+ * @param scene title of the scene, which must also appear in the test file; "" for the normal run
  */
 export function expectTranscript(
   command: string,
@@ -66,7 +68,10 @@ export function expectTranscript(
 
 const LOCK = `${TRANSCRIPTS}.lock`;
 
-/** Test files that run at once may have scenes of one command. One that was killed while it wrote is waited for two seconds. */
+/**
+ * Writes a transcript under a lock, because parallel test files may share a command. Waits two seconds for the lock of
+ * a killed writer.
+ */
 function write(file: string, content: () => string): void {
   for (let left = 200; !isMade(LOCK) && left > 0; left--)
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
@@ -105,7 +110,7 @@ const lines = (mark: string, text: string): string[] =>
 
 export const transcriptOf = (command: string): string => join(TRANSCRIPTS, `${command.replaceAll(" ", "-")}.txt`);
 
-/** Whether jest writes snapshots: all with -u, new ones outside of CI. */
+/** Returns which snapshots jest writes: all with -u, and new ones outside CI. */
 function updates(): "all" | "new" | "none" {
   return (expect.getState() as unknown as { snapshotState: { _updateSnapshot: "all" | "new" | "none" } }).snapshotState
     ._updateSnapshot;

@@ -8,9 +8,9 @@ import { commandPath } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
 import { scenesOf, transcriptOf, TRANSCRIPTS } from "./transcript";
 
-/** What they say is the work of real machines, which end-to-end tests look at. */
+/** Commands whose output depends on real machines. End-to-end tests cover them. */
 const OF_REAL_MACHINES: readonly string[] = [
-  // They make and remove containers, and heal a lab that is up.
+  // These create and remove containers, and heal a running lab.
   "lab up",
   "lab down",
   "drill clean",

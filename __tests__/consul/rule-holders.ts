@@ -1,4 +1,4 @@
-/** Who holds which right, over every Consul policy: the walk behind the proofs about the lease. */
+/** Lists the permissions of every Consul policy, for the tests of who may write the lease. */
 import type { Resources } from "../access/identities";
 import { readPolicy } from "../access/policy-reader";
 
@@ -13,8 +13,8 @@ export interface Right {
 const KNOWN = new Set(["key", "key_prefix", "service", "service_prefix", "node", "node_prefix", "agent", "session"]);
 
 /**
- * Every right of every policy.
- * @throws Error on a rule of a kind that no policy of the platform has, "acl" and "operator" among them
+ * Returns every permission of every policy.
+ * @throws Error on a kind of rule that the platform never uses, such as "acl" or "operator"
  */
 export function rights(policies: Readonly<Record<string, string>>): Right[] {
   return Object.entries(policies).flatMap(([holder, text]) =>
@@ -33,7 +33,7 @@ export function policiesOf(resource: Resources): Record<string, string> {
   );
 }
 
-/** Holders that may write a name: by its own rule, or by a prefix that covers it. */
+/** Returns the policies that may write a name, through an exact rule or a prefix rule. */
 export function writers(
   policies: Readonly<Record<string, string>>,
   type: "key" | "service" | "session" | "node",

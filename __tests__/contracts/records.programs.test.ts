@@ -1,4 +1,6 @@
-/** A pair, a secret, a service and a feed are added as CONTRIBUTING says: on a copy, by the very lines that it shows. */
+/**
+ * Adds a pair, a secret, a service and a feed to a copy of the sources, using the exact lines that CONTRIBUTING shows.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,13 +13,13 @@ const CATALOG = "contracts/env-catalog.ts";
 const root = resolve(__dirname, "../..");
 const copy = mkdtempSync(join(tmpdir(), "gvfx-records-"));
 
-/** What CONTRIBUTING shows below a heading. */
+/** Returns the code that CONTRIBUTING shows below a heading. */
 function shown(heading: string): string {
   const page = readFileSync(join(root, "CONTRIBUTING.md"), "utf8");
   return /```ts\n([^]*?)```/.exec(page.slice(page.indexOf(`## ${heading}`)))![1];
 }
 
-/** Adds lines behind the last record of a table. */
+/** Adds lines after the last record of a table. */
 function add(file: string, behind: string, lines: string): void {
   const text = readFileSync(join(copy, file), "utf8");
   expect(text.split(behind)).toHaveLength(2);
@@ -32,7 +34,7 @@ beforeAll(() => {
     try {
       cpSync(join(root, file), join(copy, file));
     } catch (error) {
-      // Removed, and not committed yet.
+      // Ignores a file whose deletion is not committed yet.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** The functions, classes and constants that releases 10bdb83 and 6530c7e exported are there. */
+/** Tests that the functions, classes and constants exported by releases 10bdb83 and 6530c7e still exist. */
 import { createRequire } from "node:module";
 import released from "./released-exports.json";
 

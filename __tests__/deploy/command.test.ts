@@ -1,4 +1,7 @@
-/** `gvfx deploy` with a double of Terraform: what is asked, refused, applied and said. The lab deploys with the real one. */
+/**
+ * `gvfx deploy` with a double of Terraform: prompts, refusals, applies and output. The lab tests use the real
+ * Terraform.
+ */
 import { createWriteStream, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -58,16 +61,16 @@ const ROLLOUT = change("nomad_job", "gvfx-postgres", "update");
 const IDENTITY = change("vault_policy", "app", "update");
 
 interface World {
-  /** What each stack's plan says. @default nothing to do */
+  /** Each stack's plan. @default no changes */
   readonly plans?: Readonly<Record<string, unknown>>;
   /** Stacks that have no state. @default none */
   readonly absent?: readonly string[];
-  /** What a person answers. @default nobody is there */
+  /** The reply to the prompt. @default no terminal */
   readonly answer?: string;
   readonly applying?: (stack: string, say: (line: string) => void) => Promise<void>;
-  /** What Vault lacks. @default nothing */
+  /** Secrets that are missing from Vault. @default none */
   readonly lacked?: readonly string[];
-  /** Of the shell. @default those of the Consul double */
+  /** The shell's environment variables. @default those of the Consul double */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
@@ -118,7 +121,7 @@ async function deploy(
   return { did, status, written: written.join("\n"), complained: complained.join("\n") };
 }
 
-/** @returns what was done, by a run that said what the scene has */
+/** Runs a deploy and compares its output with the transcript's scene. @returns the actions performed */
 async function deploys(scene: string, args: readonly string[], world?: World): Promise<readonly string[]> {
   const { did, ...said } = await deploy(args, world);
   const changing = [
@@ -247,7 +250,7 @@ test("why a run in HCP Terraform waits is said each time that Terraform says so,
 });
 
 describe("--plan", () => {
-  /** As Terraform keeps a plan: a zip with the configuration that was planned. */
+  /** Writes a plan file in Terraform's format: a zip that contains the planned configuration. */
   const kept = async (configuration: string): Promise<string> => {
     const zip = new ZipFile();
     zip.addBuffer(Buffer.from("plan"), "tfplan");

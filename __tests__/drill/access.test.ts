@@ -1,4 +1,6 @@
-/** Who is tried from where, what the policy says of it, and how a connection is told from a denied one. */
+/**
+ * The access drill: which connections are probed, what the policy expects, and how denied connections are recognized.
+ */
 import { createServer, type AddressInfo } from "node:net";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
@@ -45,7 +47,7 @@ test("others' machines are not tried among themselves, and ports that nobody gra
 });
 
 describe("the command", () => {
-  /** One that reaches what it is told to. */
+  /** Returns a probe host that reaches exactly the targets in `reached`. */
   const vantage = (name: string, known: string, reached: readonly string[]): ProbeHost => ({
     name,
     address: "",

@@ -1,4 +1,4 @@
-/** What an operator does and what breaks in the drill, to both workers alike, on doubles of Nomad and the engine. */
+/** The drill's operator actions and faults, applied to both workers, on doubles of Nomad and Docker. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as Re
 const CONTAINERS = ["worker-aaaaaaaa-1", "worker-bbbbbbbb-2"];
 const INIT = "  90 /sbin/docker-init -- bun";
 
-/** Both jobs on server-1; Nomad keeps what it is asked, and takes two of the plain one alone. */
+/** Both jobs run on server-1. The Nomad double records requests, and accepts a count of two only for the plain job. */
 class Setting {
   readonly done: string[] = [];
   readonly registered = new Map<string, RegisteredJob>(
@@ -44,7 +44,7 @@ class Setting {
     (what: string) =>
     async (...args: unknown[]) =>
       void this.done.push([what, ...args].join(" "));
-  /** Jobs that are stopped: how often their allocations are still seen to run. */
+  /** For each stopped job, the number of polls that still show its allocations running. */
   readonly looksUntilStopped = new Map<string, number>();
   private isStopped(job: string): boolean {
     const looks = this.looksUntilStopped.get(job);
@@ -60,7 +60,7 @@ class Setting {
     register: async (job: RegisteredJob) => {
       await this.bounded(job.ID, job.TaskGroups[0].Count);
       this.registered.set(job.ID, job);
-      // Its allocations are not stopped yet, and stay.
+      // The job's allocations have not stopped yet, so they would keep running.
       const early = (this.looksUntilStopped.get(job.ID) ?? 0) > 0 ? " too early" : "";
       this.looksUntilStopped.delete(job.ID);
       this.done.push(`register ${job.ID} x${job.TaskGroups[0].Count}${early}`);
@@ -108,7 +108,7 @@ class Setting {
   });
   wait = async (): Promise<void> => undefined;
   apply = async (): Promise<void> => undefined;
-  /** The clock of the worker's container, as its file says. */
+  /** Reads the clock offset of the worker's container from its file. */
   wallAhead = (): number | undefined =>
     1_700_000_000_000 +
     1_000 * Number(this.engine.calls.flatMap((call) => /aaaaaaaa-1.*echo '(.*?)'/.exec(call)?.[1] ?? []).at(-1) ?? 0);
@@ -132,7 +132,7 @@ class Setting {
     });
   }
 
-  /** What a unit's manager says of its main process, one after the other, and the last for ever. */
+  /** Sets the main PIDs that systemd reports for a unit, in order. The last one repeats. */
   answerMainPids(unit: string, ...pids: string[]): void {
     const answer = () => ({ status: 0, output: `${pids.length > 1 ? pids.shift() : pids[0]}\n`, stderr: "" });
     const others = this.engine.call.bind(this.engine);
@@ -185,7 +185,7 @@ describe("acts", () => {
       wallAhead: () => 0,
     });
     await acts.do("bad-redeploy", at.mark);
-    // One that is not taken back is told with how long that was waited for.
+    // If the version were not reverted, the event would include the time waited.
     expect(at.marks).toEqual([expect.stringMatching(/^action: /), expect.stringMatching(/^seen: \D+$/)]);
   });
 

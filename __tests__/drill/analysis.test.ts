@@ -30,7 +30,7 @@ const run = (stretches: readonly Stretch[], more: Partial<Observed> = {}): Obser
   ...more,
 });
 
-/** The same by looking at every millisecond, without a thought about edges. */
+/** Brute-force reference that checks every millisecond instead of interval boundaries. */
 const everyMs = (
   times: readonly Held[],
   from: number,
@@ -167,7 +167,7 @@ describe("measures of a run", () => {
       [0, 700, 1_400, 2_100].flatMap((at) => [...ticking("a", at, at), ...ticking("b", at + 350, at + 350)]),
     );
     expect(measuresOf("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
-    // One that was frozen by a case does not run meanwhile.
+    // A worker that a case froze does not count as running meanwhile.
     const frozen = [ran("a", 0, 1_000), ran("a", 41_000, 41_000 + TICK_MS), ran("b", 33_000, 40_000)];
     expect(measuresOf("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
   });

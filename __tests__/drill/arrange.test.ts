@@ -1,4 +1,4 @@
-/** What must be so before a case begins, made so on a double of the lab. */
+/** Establishing a case's preconditions, on a double of the lab. */
 import { Duration } from "../../contracts/units";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
@@ -107,7 +107,7 @@ test("the leadership moves only when it must, and the worker does not", async ()
   await arrange({ leader: "witness" }, stage);
   await arrange({ leader: "worker-node" }, stage);
   expect(stage.done).toEqual(["place server-1", "lead r-witness", "lead r-server-1"]);
-  // Each new leader has heard from every node before anything is broken.
+  // Each new leader receives every node's heartbeat before a fault is injected.
   expect(stage.waited.filter((time) => time.seconds === 11)).toHaveLength(2);
   expect(stage.running("lease")).toEqual([{ policy: "lease", instance: "a", node: "server-1" }]);
 });

@@ -1,4 +1,4 @@
-/** Which runs of a drill still say something, once it goes on under other values. */
+/** Which runs of a drill stay valid when it resumes with other settings. */
 import { broughtForward, mayLoseLeader, withoutRunsOf } from "../../scripts/drill/brought-forward";
 import { CASES, casesNamed } from "../../scripts/drill/cases";
 import { drillRecord } from "../../scripts/drill/report/json";

@@ -1,4 +1,4 @@
-/** The table of cases against what must be shown. */
+/** Checks the table of cases against the drill's requirements. */
 import type { Step } from "../../scripts/drill/case";
 import { CASES, casesNamed } from "../../scripts/drill/cases";
 

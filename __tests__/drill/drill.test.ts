@@ -1,4 +1,4 @@
-/** A whole drill: its order, what is kept, and how one goes on that was interrupted. */
+/** A whole drill: its order, its saved results, and resuming after an interrupt. */
 import { mkdtempSync, rmSync, writeFileSync, existsSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -75,7 +75,7 @@ test("a run that proved nothing is told so, does not end the drill, and is run a
   lab.failsIn = undefined;
   const second = await drill(lab, first).done;
   expect([second.runs.length, second.runs.every(passed)]).toEqual([4, true]);
-  // That they broke off stays known, and adds up.
+  // Aborted runs stay on record, and accumulate.
   expect(second.brokeOff!.map(({ caseId, repetition, error }) => `${caseId} ${repetition}: ${error}`)).toEqual(
     ["node-killed 1", "redeploy 1", "node-killed 2", "redeploy 2"].map((run) => `${run}: no token`),
   );
@@ -145,7 +145,7 @@ describe("results", () => {
     expect([whole.folder, order(whole.report), closed]).toEqual([begun.folder, ["node-killed 1", "redeploy 1"], 2]);
     expect(readFileSync(join(whole.folder, "report.html"), "utf8")).toContain("worker&#39;s node killed");
     expect(existsSync(join(whole.folder, "report.json"))).toBe(true);
-    // One case more often than it was asked for at first, beside what is there.
+    // Adds repetitions of one case to the existing results.
     const more = await drillSingleton(env, env.lab!, {
       ...options,
       cases: casesNamed(["redeploy"]),

@@ -1,4 +1,4 @@
-/** What the sources of a drill say, read: ticks, connections, orders, runs, logs, clocks. */
+/** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
 import { connectionsOf, countOrders, workerOrders } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
 import { countRuns } from "../../scripts/drill/database";
@@ -40,7 +40,7 @@ describe("ticks", () => {
     expect(record.stretches(10_000, 30_000).map(({ instance }) => instance)).toEqual(["c/1/x"]);
     expect(record.running("lease", 40_900)).toEqual([{ policy: "lease", instance: "b/1/x", node: "server-2" }]);
     expect(record.running("lease", 41_001)).toEqual([]);
-    // Of the newest tick in all files.
+    // The offset comes from the newest tick in all files.
     expect([record.wallAhead("lease"), new TickRecord().wallAhead("lease")]).toEqual([
       1_700_000_000_000 + 39 - 40_000,
       undefined,
@@ -63,7 +63,7 @@ describe("lines that are no ticks", () => {
     record.take("server-2", file, `half a\n${tick}`);
     record.checkReadable();
     record.take("server-2", file, `${tick}\u0000\u0000 nonsense\n`);
-    // Its ticks are needed no more, what it hid is.
+    // The file's ticks are discarded, but its malformed lines must still be reported.
     record.forgetBefore(50_000);
     expect(() => record.checkReadable()).toThrow(
       /: 2 in server-2:.*ticks\.gvfx-worker\.host_7_ab\.log, .*".* nonsense"/,

@@ -1,4 +1,4 @@
-/** Each expectation fails for what it is there for, and for nothing else. */
+/** Tests that each expectation fails for its own defect only. */
 import { Duration } from "../../contracts/units";
 import type { Expected } from "../../scripts/drill/case";
 import { judge, type Judged } from "../../scripts/drill/expectations";
@@ -42,7 +42,7 @@ const lease = (change: Partial<PolicyMeasures>): Judged => ({
 test("all well, independent of the plain policy", () => expect(failed(all, good)).toEqual([]));
 
 test.each<[string, Judged]>([
-  // A tick that was not written may have been.
+  // A possible overlap fails too: a worker may have run without writing its tick.
   ["two", lease({ overlapAtMostMs: 0.1 })],
   ["two-at-exchange", lease({ connectionOverlapMs: 1 })],
   ["two-between", { ...good, overlapBeforeMs: 0.1 }],

@@ -1,4 +1,4 @@
-/** Runs inside the browser: what is wrong with the drill's report as it is laid out. */
+/** Runs inside the browser, and returns the layout defects of the drill's report. */
 
 function faults() {
   const tooWide =

@@ -1,4 +1,4 @@
-/** The jobs of a drill, made of the worker's own as it is deployed. */
+/** The drill's jobs, derived from the deployed worker job. */
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";

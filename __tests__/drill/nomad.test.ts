@@ -1,4 +1,4 @@
-/** Nomad's API as an operator uses it in a drill, against a server that keeps what it was asked. */
+/** The drill's Nomad client, against a server that records requests. */
 import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { NomadOperator } from "../../scripts/systems/nomad/operator";
@@ -29,7 +29,7 @@ describe("Nomad as an operator", () => {
         });
     });
     await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-    // Nobody listens at the first address: the second is asked.
+    // Nothing listens at the first address, so the client uses the second.
     operator = new NomadOperator({
       addresses: ["http://127.0.0.1:9", `http://127.0.0.1:${(server.address() as AddressInfo).port}`],
       namespace: "gvfx",

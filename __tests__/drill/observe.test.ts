@@ -1,4 +1,7 @@
-/** What is gathered of a run, and of the time between two: nobody looks away while a case is restored and the next one arranged. */
+/**
+ * Evidence collection during a run and between runs. Observation continues while one case is cleaned up and the next is
+ * arranged.
+ */
 import { BetweenRuns } from "../../scripts/drill/between-runs";
 import { observeLab, type ObservedSources } from "../../scripts/drill/observe";
 import type { Evidence } from "../../scripts/drill/scene";
@@ -61,7 +64,7 @@ test("two workers between two runs are seen by the second, those within one by t
   const sources = new Sources();
   sources.between.end(sources.now);
   sources.ran("a", 90_000, 200_000);
-  // Within the first run; after it, long before the next one; and within that.
+  // Overlaps during the first run, long before the second, and during the second.
   for (const [instance, from] of [
     ["b", 105_000],
     ["c", 130_000],

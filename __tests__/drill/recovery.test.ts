@@ -25,7 +25,7 @@ import { everything, withoutVault } from "../jobs/worked-example";
 
 const SECOND = 1_000;
 
-/** A lab in which the worker stays away for some time after a fault's end. */
+/** Double of a lab in which the worker stays down for some time after a fault ends. */
 class LabDouble implements RecoveryScene {
   time = 0;
   broken = false;

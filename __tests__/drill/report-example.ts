@@ -1,4 +1,4 @@
-/** A made-up drill, as one could have gone: for the tests of its report. No lab has measured any of it. */
+/** A fictitious drill for the tests of its report. None of its figures were measured. */
 import { measuresOf } from "../../scripts/drill/analysis";
 import type {
   CaseRun,
@@ -54,7 +54,7 @@ const undisturbed = ({ measures }: Pick<CaseRun, "measures">): Expectation => ({
   found: measures.lease.undisturbed ? "it ran on" : "it was started anew",
 });
 
-/** @param shift milliseconds by which this repetition went slower */
+/** The example's cases. @param shift milliseconds by which this repetition was slower */
 const CASES: readonly ((shift: number) => Made)[] = [
   (s) => ({
     caseId: "node-killed",
@@ -299,7 +299,7 @@ export const EXAMPLE_NOT_RUN: readonly NotRun[] = [
   },
 ];
 
-/** @param more changes the report, for one with a failure in it */
+/** Returns the example report. @param more overrides, for example to add a failure */
 export function exampleReport(more: Partial<DrillReport> = {}): DrillReport {
   return {
     createdAt: "2026-11-26T01:02:03.000Z",

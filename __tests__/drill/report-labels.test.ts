@@ -14,7 +14,7 @@ const events = fc.array(fc.record({ share: fc.double({ min: 0, max: 1, noNaN: tr
   maxLength: 9,
 });
 
-/** Where a text lies at some width of the drawing. */
+/** Returns a label's horizontal extent at a given drawing width. */
 const box = (share: number, width: number, text: string, anchor: Anchor, shift: number): readonly [number, number] => {
   const [at, length] = [share * width + shift, textWidth(text, "detail")];
   return anchor === "start"

@@ -1,4 +1,4 @@
-/** The drill's report as people see it: on a laptop and in a narrow window, by day, by night and on paper. */
+/** Renders the drill's report in a browser: wide and narrow, in light and dark mode, and for print. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";

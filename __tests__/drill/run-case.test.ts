@@ -165,7 +165,7 @@ describe("that a fault happened which nobody is to feel", () => {
     expect(notHeld(await run(cut, scene))).toEqual([]);
     scene.cutOff = undefined;
     expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1000 ms"]]);
-    // Before the fault; and orders that never come are no cut.
+    // Neither a gap before the fault nor a total absence of orders counts as a partition.
     scene.cutOff = { from: scene.time, to: scene.time + 3_000 };
     expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1000 ms"]]);
     scene.cutOff = { from: 0, to: Infinity };
@@ -177,7 +177,7 @@ describe("that a fault happened which nobody is to feel", () => {
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     expect(passed(await run(silent, scene))).toBe(true);
     expect(scene.log.filter((line) => /^(confirm|heal) /.test(line))).toEqual(["confirm pause", "heal pause"]);
-    // Handed over within the bound is as well; planted: not beyond it.
+    // A handover within the bound also passes. Planted: a slower one fails.
     const replaced = (ms: number) => run(silent, Object.assign(new SceneDouble(), { replacedAfterMs: ms }));
     expect([passed(await replaced(1_200)), passed(await replaced(9_000))]).toEqual([true, false]);
     scene.effective = false;

@@ -1,4 +1,4 @@
-/** A double of a lab whose time passes only during a wait, with one worker that a fault takes away for a while. */
+/** A double of a lab whose time passes only during a wait, with one worker that a fault stops for a while. */
 import type { Duration } from "../../contracts/units";
 import type { Given, Step } from "../../scripts/drill/case";
 import type { Duplicates, Stretch } from "../../scripts/drill/result";
@@ -17,14 +17,14 @@ export const NO_DUPLICATES: Duplicates = {
 export class SceneDouble implements Scene {
   /** Milliseconds. */
   time = 1_000_000;
-  /** What was done, in order. */
+  /** The actions performed, in order. */
   readonly log: string[] = [];
-  /** Stretches of the workers; the last one of each policy goes on. */
+  /** Stretches of the workers. The last one of each policy is still running. */
   stretches: Stretch[] = [];
   broken = new Set<string>();
   /** How long a fault leaves the lease without a worker; null: it never stops. */
   replacedAfterMs: number | null = 30_000;
-  /** After the heal. */
+  /** Time from the heal until the lab is healthy. */
   wellAfterMs = 2_000;
   healedAt = 0;
   refused: string | undefined;
@@ -32,7 +32,7 @@ export class SceneDouble implements Scene {
   /** When the operator presses Ctrl-C. */
   interruptedAt = Infinity;
   duplicates: Duplicates = NO_DUPLICATES;
-  /** Of orders that the exchange gets of the worker, one a second. */
+  /** Period in which the exchange receives no orders from the worker, which otherwise sends one a second. */
   cutOff: { readonly from: number; readonly to: number } | undefined;
   overlapBeforeMs = 0;
   lastWorkerRuns = 7;

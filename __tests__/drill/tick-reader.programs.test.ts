@@ -1,4 +1,4 @@
-/** The program that reads ticks in a node, run here: python3 on a folder that looks like Nomad's. */
+/** Runs the nodes' tick reader locally: python3 on a folder that is laid out like Nomad's. */
 import { spawnSync } from "node:child_process";
 import { appendFileSync, chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   const data = join(folder, "alloc", "a-1", "alloc", "data");
   const file = join(data, "ticks.gvfx-worker.host_7_ab.log");
   const tick = (seq: number) => `${seq} ${(1_000_000 + seq * 100).toFixed(3)} 1700000000000 host/7/ab\n`;
-  // Stands for `docker exec -i <container> ...`: runs the rest here.
+  // Replaces `docker exec -i <container> ...`, and runs the command locally.
   const shim = join(folder, "engine");
   const pidFile = join(folder, "pid");
   const node: Machine = { name: "server-1", container: "c", address: "100.127.0.11", role: "node", published: [] };
@@ -58,12 +58,12 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
       ["host/7/ab", 1_100_100],
       ["host/8/cd", 1_000_501],
     ]);
-    // One kernel here: the clocks are one.
+    // The reader runs on this kernel, so both use the same clock.
     expect(Math.abs(clock.now() - Number(process.hrtime.bigint()) / 1e6)).toBeLessThan(5);
   });
 
   test("however many files there are, a reader that begins again goes on where it was", async () => {
-    // Beyond what one argument of a program holds.
+    // Exceeds the size limit of a single program argument.
     const many = Array.from({ length: 900 }, (_, i) => `ticks.gvfx-worker.host_${i}_${"x".repeat(120)}.log`);
     const crowd = join(folder, "alloc", "a-2", "alloc", "data");
     mkdirSync(crowd, { recursive: true });

@@ -1,4 +1,4 @@
-/** Who reaches what on the lab's tailnet, by real connections and real packet filters. */
+/** Reachability on the lab's tailnet, tested with real connections and packet filters. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { containerAddress } from "../../constructs/lab/names";
@@ -17,13 +17,13 @@ interface Connection {
 async function drillAccess(): Promise<readonly Connection[]> {
   const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "drill", "access", "--json"], {
     env: GVFX_LAB,
-    // 1: something went otherwise than the policy says, and the tests say what.
+    // Exit status 1 means a deviation from the policy, which the tests report in detail.
     accept: [0, 1],
   });
   return (JSON.parse(output) as { connections: readonly Connection[] }).connections;
 }
 
-/** Changes the tailnet's policy by hand, as its other users may. @param change for jq */
+/** Edits the tailnet's policy manually, as its other users may. @param change a jq filter */
 const editPolicy = (change: string) =>
   inMachine(
     "control",
@@ -41,7 +41,7 @@ describeUnless(missing, "access on the tailnet", () => {
     expect(seen.length).toBeGreaterThan(1_000);
     const reaches = (from: string, to: string): number[] =>
       seen.filter((it) => it.from === from && it.to === to && it.reached).map(({ port }) => port);
-    // By hand: what docs/architecture.md promises.
+    // Spelled out independently of the policy, as docs/architecture.md promises.
     expect(reaches("device", "server-1")).toEqual([53, 3000, 8787]);
     expect(reaches("operator", "server-1")).not.toEqual(expect.arrayContaining([5432]));
     expect(reaches("server-2", "server-1")).toEqual(expect.arrayContaining([5432, 9000]));

@@ -26,7 +26,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
   let fingerprint: Fingerprint;
   let file: Awaited<ReturnType<typeof storeFile>>;
 
-  /** In the shell that the runbook's first step sets up. */
+  /** Returns an operator in the shell that the runbook's first step sets up. */
   async function openShell(): Promise<Operator> {
     const operator = new Operator(WITNESS_LEFT);
     await operator.source(voter.actions!.flatMap(commandsIn).find((command) => command.startsWith("eval"))!);

@@ -1,4 +1,4 @@
-/** Market data is brought by the app's own ingest and proven from the tables. */
+/** Backfills market data through the app's own ingestion, and verifies it in the tables. */
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
@@ -11,7 +11,7 @@ const FEEDS = 7;
 const GATEWAYS = ["http://127.0.0.1:18787", "http://127.0.0.1:28787"];
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
 
-/** What a command prints, for any finding. When it printed nothing, its messages are the error. */
+/** Returns a command's JSON output, whatever its verdict. Throws its messages if there is no output. */
 async function json<T>(...args: string[]): Promise<T> {
   const { output, said } = await gvfxData([...args, "--json"], [0, 1, 2]);
   if (output.trim() === "") throw new Error(said);

@@ -1,4 +1,4 @@
-/** What backups and a restore cost at each size of GVFX_BENCH_GB, under the same writes: `npm run bench:backup`. */
+/** Measures backups and a restore at each size in GVFX_BENCH_GB, under the same writes: `npm run bench:backup`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { nodeWithoutData } from "../../environments/schema";

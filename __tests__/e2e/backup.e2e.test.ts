@@ -1,4 +1,7 @@
-/** Backups by the job, and restores by the commands: rehearsed, in place, and what was deleted while a row still named it. */
+/**
+ * Backups by the job, and restores by the commands: rehearsed, in place, and of files deleted while a row still
+ * referenced them.
+ */
 import { AwsClient } from "aws4fetch";
 import { kvPaths } from "../../contracts/kv";
 import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
@@ -29,15 +32,15 @@ import {
 } from "./lab-fixture";
 import { readAlerts } from "./received-alerts";
 
-/** Of a run of gvfx-backup, and so of the off-site copy. */
+/** Target recovery point of gvfx-backup, and therefore of the off-site copy. */
 const RECOVERY_POINT_GOAL = Duration.minutes(15);
 const RECOVERY_TIME_GOAL = Duration.minutes(3);
 const { workerOwner } = kvPaths(namespace);
 const FILES = CONVEX_BUCKETS.S3_STORAGE_FILES_BUCKET;
-/** Stands for a model artefact. */
+/** Stands in for a model artefact. */
 const MODEL = "weights of a model";
 const OBJECTSTORE = `http://${environment.nodes.find(({ name }) => name === environment.dataPlane.node)!.tailnetAddress}:${environment.ports.objectstore}`;
-/** Of the load that stores and deletes files. */
+/** Number of concurrent writers that store and delete files. */
 const WRITERS = 4;
 const FILES_AT_ONCE = 20;
 
@@ -62,12 +65,12 @@ const countTrades = async (): Promise<number> => Number((await askApp("SELECT co
 
 describeUnless(dataTestsMissing(), "backup and restore", () => {
   let mark: string;
-  /** The restore point of the second test; a later one may have come since, with what is deleted here. */
+  /** The second test's restore point. A later one may already include the deletions made here. */
   let taken: string;
   let file: string;
 
   beforeAll(async () => {
-    // Nobody writes: what a restore brings can be compared to the row.
+    // Stops the worker, so that a restore can be compared row by row.
     await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nobody" });
     await eventually(60, async () => expect((await gvfxLease<{ holder?: unknown }>("status")).exit).toBe(1));
     mark = new Date().toISOString();
@@ -96,7 +99,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       region: "us-east-1",
     });
     const url = `${OBJECTSTORE}/${FILES}/e2e-undeletable`;
-    // From a node: nobody else reaches it.
+    // Sends the request from a node, because only nodes reach the object store.
     const ask = async (method: string, of = url): Promise<string[]> => {
       const { headers } = await store.sign(of, { method, ...(method === "PUT" ? { body: "kept" } : {}) });
       const given = [...headers].flatMap(([name, value]) => ["--header", `${name}: ${value}`]);
@@ -195,7 +198,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     expect(report.convex).toEqual(before.convex);
     expect(await readFile(file)).toBe(MODEL);
 
-    // What trades stays stopped until it is told to start.
+    // The trading jobs stay stopped until the operator starts them.
     const appIsStopped = async () =>
       Promise.all(
         APP_JOBS.map(
@@ -242,7 +245,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       const over = new AbortController();
       const kept: string[] = [];
       const counted = { stored: 0, deleted: 0 };
-      // Files live for a few seconds: at any moment some are new, and some have just gone.
+      // Files live for a few seconds, so at any moment some are new and some were just deleted.
       const writer = async (name: number): Promise<void> => {
         while (!over.signal.aborted) {
           kept.push(

@@ -1,14 +1,14 @@
-/** Runs of the backup's job, for the tests that restore. */
+/** Runs the backup job for the restore tests. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE, type StreamStatus } from "../../contracts/backup-stream";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
 import { askNomad, environment, eventually, inMachine, namespace, nomadJson } from "./lab-fixture";
 
-/** A run's pull, copy and store, seconds; four times what it takes on two idle cores. */
+/** Timeout in seconds for a run's pull, copy and store: four times what it takes on two idle cores. */
 export const A_BACKUP = 180;
 
-/** As `gvfx data fingerprint --json` prints it. */
+/** Output of `gvfx data fingerprint --json`. */
 export interface Fingerprint {
   readonly convex: readonly unknown[];
   readonly tables: readonly unknown[];
@@ -22,7 +22,7 @@ async function readVariable(path: string): Promise<Readonly<Record<string, strin
 export const backupStatus = () => readVariable(BACKUP_STATUS_VARIABLE);
 export const streamStatus = (): Promise<StreamStatus> => readVariable(STREAM_STATUS_VARIABLE);
 
-/** Waits until what is committed by now can be restored. @param other id of a stream that does not count */
+/** Waits until everything committed so far can be restored. @param other id of a stream to ignore */
 export async function awaitStream({ seconds = A_BACKUP, other = "" } = {}): Promise<void> {
   const now = Date.now();
   await eventually(seconds, async () => {
@@ -34,7 +34,7 @@ export async function awaitStream({ seconds = A_BACKUP, other = "" } = {}): Prom
   });
 }
 
-/** Runs the job now, as an operator would. @returns what it wrote */
+/** Runs the backup job now, as an operator would. @returns the status that it wrote */
 export async function backup(): Promise<Readonly<Record<string, string>>> {
   const children = async () =>
     (
@@ -50,7 +50,7 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
   let after = before;
   await eventually(A_BACKUP, async () => {
     after = await backupStatus();
-    // The reason of an earlier failure stays beside it.
+    // An earlier failure stays in the status, so compare it with its previous value.
     expect([after.lastSuccess !== before.lastSuccess, after.lastFailure]).toEqual([true, before.lastFailure]);
   });
   return after;

@@ -2,10 +2,10 @@
 const { basename } = require("node:path");
 const { default: Sequencer } = require("@jest/test-sequencer");
 
-/** The first destroys the lab, so whatever comes after it meets none; the second makes machines of its own. */
+/** These run last: the first destroys the lab, and the second creates its own machines. */
 const LAST = ["teardown.e2e.test.ts", "first-deploy.e2e.test.ts"];
 
-/** By name, whatever failed last, and the lab's end at the end. */
+/** Sorts test files by name, ignoring earlier failures, with the files in LAST at the end. */
 module.exports = class ByName extends Sequencer {
   sort(tests) {
     const last = ({ path }) => LAST.indexOf(basename(path));

@@ -1,6 +1,6 @@
 /**
- * How many requests a second this machine sends and answers beside the lab, with time left to deploy. Tests under load
- * look for what a deploy breaks; what an overloaded machine does says nothing of that.
+ * Finds the request rate that this machine sustains beside the lab, with CPU left for a deploy. Load tests check what a
+ * deploy breaks, and an overloaded machine would distort that.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { cpus } from "node:os";
@@ -10,18 +10,21 @@ import { pollUntil } from "../../scripts/command/poll";
 import { describeUnless } from "../systems/terraform/terraform";
 import { labMissing } from "./lab-fixture";
 
-/** The usual one first. */
+/** Candidate rates in requests per second, the usual one first. */
 const RATES = [200, 100, 50] as const;
 /**
- * Of all cores' time, what must be left while the requests come. With a quarter left, a deploy beside them starves tailscaled,
- * which takes its own slowness for a lost network, opens its socket anew, and leaves requests hanging for up to 40 s.
+ * Share of total CPU time that must stay idle under load. With only a quarter idle, a deploy starves tailscaled, which
+ * mistakes its own slowness for a network failure, reopens its socket, and leaves requests hanging for up to 40 s.
  */
 const IDLE_SHARE = 0.4;
-/** What the lab leaves without any request, two thirds of two cores, once all that a deploy has started is at rest. */
+/**
+ * Idle CPU share at which the lab counts as settled after a deploy. Without requests it leaves two thirds of two cores
+ * idle.
+ */
 const AT_REST_SHARE = 0.6;
 const REST = Duration.minutes(3);
 
-/** For the setup before all tests, which the files' processes inherit from. @param url of a gateway */
+/** Measures the rate in the global setup, from which the test processes inherit it. @param url a gateway's URL */
 export async function findCarriedRate(url: string): Promise<void> {
   await pollUntil(
     () => idleDuring(pause(5_000)),
@@ -46,7 +49,7 @@ export function carriedRate(): number {
   return Number(process.env.GVFX_E2E_RATE);
 }
 
-/** Tests that count each failed request, where this machine carries the load. */
+/** Like `describe`, for tests that count each failed request. Skips them if this machine cannot sustain the load. */
 export function describeUnderLoad(title: string, body: () => void): void {
   describeUnless(loadMissing(), title, body);
 }

@@ -38,7 +38,7 @@ export async function storeFile(bytes: number): Promise<{ storageId: string; con
   return { ...(await callConvex<{ storageId: string }>("action", "storage:storeTextFile", args)), content };
 }
 
-/** A stored file's content; undefined when no row names it. */
+/** Returns a stored file's content; undefined when no row references it. */
 export async function readFile(storageId: string, url = convexOn(environment.dataPlane.node)) {
   const found = await callConvex<string | null>("query", "storage:getFileUrl", { storageId }, url);
   return found === null ? undefined : (await request(`${url}${new URL(found).pathname}`)).text;
@@ -51,7 +51,7 @@ export class ConvexWriter {
   private stopped = false;
   private readonly ended = this.write().catch((error: Error) => error);
 
-  /** @returns the error that ended it earlier, if any */
+  /** Stops writing. @returns the error that stopped the writer earlier, if any */
   stop(): Promise<Error | undefined> {
     this.stopped = true;
     return this.ended;

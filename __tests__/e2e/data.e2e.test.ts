@@ -1,4 +1,4 @@
-/** What the worker ingests and the API orders, counted in the database and at the exchange. */
+/** The worker's ingestion and the API's orders, counted in the database and at the exchange. */
 import { readFileSync } from "node:fs";
 import { duplicateRuns, gaps, overlaps } from "../../lab/doubles/backend/count";
 import { FEEDS } from "../../contracts/markets";

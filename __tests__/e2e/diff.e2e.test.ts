@@ -1,4 +1,7 @@
-/** `gvfx diff` with the real Terraform and providers against the lab: nothing after a deploy, a real change in words, and what it costs. */
+/**
+ * `gvfx diff` with the real Terraform and providers against the lab: no changes after a deploy, the description of a
+ * real change, and its run time.
+ */
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
 import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
@@ -7,13 +10,15 @@ import { STACK_IDS } from "../../contracts/stacks";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, GVFX_LAB, LAB, labMissing } from "./lab-fixture";
 
-/** What an operator's environment file says after the loss of a node: a change of the data plane that was really thought of. */
+/** The environment after a node loss, which is a realistic change to the data plane. */
 const MOVED = "lab-without-server-1";
-/** What the words may cost: to start gvfx takes about as long as a plan of a small stack. */
+/**
+ * Maximum run time of `gvfx diff` relative to a bare plan. Starting gvfx takes about as long as planning a small stack.
+ */
 const RATIO_BOUND = 2.2;
 /**
- * Two cores that run the lab besides make a plan of 0.7 s uncertain by half of that, and only ever longer: the shortest of several
- * runs is what it costs (as in Python's timeit). More pairs are made while the shortest are not yet below the bound.
+ * On two cores shared with the lab, a 0.7 s plan varies by half its time, and only upward, so the shortest of several
+ * runs counts (as in Python's timeit). More pairs are run until the shortest times are within the bound.
  */
 const PAIRS_OF_RUNS = { least: 5, most: 30 } as const;
 

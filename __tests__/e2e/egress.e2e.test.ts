@@ -1,6 +1,6 @@
 /**
- * An exchange that takes orders from two addresses alone, as exchanges do: worker and API leave by the witness, and by
- * another exit node once that one is gone. The lab's worker places an order a second, so each gap shows.
+ * The exchange accepts orders from only two addresses. The worker and the API use the witness as their exit node, and
+ * another one once the witness is down. The lab's worker places one order a second, so every gap shows.
  */
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
@@ -24,7 +24,7 @@ import { expectOneWorkerDuring } from "./worker-ticks";
 
 const WITH_EGRESS = "lab-with-egress";
 const [WITNESS, EXIT, OWN] = ["198.18.127.13", "198.18.127.14", /^198\.18\.127\.1[12]$/];
-/** The longest without a worker that the platform promises. */
+/** The longest time without a worker that the platform guarantees. */
 const LONGEST_GAP_S = 45;
 
 interface Orders {
@@ -39,7 +39,7 @@ const orders = async (): Promise<Orders> => JSON.parse((await request(`${EXCHANG
 const bring = (name: string) =>
   run(process.execPath, ["scripts/gvfx.mjs", "lab", "up"], { env: { GVFX_ENV: name, CI: "true" } });
 
-/** Until the exchange has an order from there that is younger than this moment. */
+/** Waits until the exchange receives a new order from `source`. */
 async function ordersComeFrom(source: string | RegExp, within = LONGEST_GAP_S): Promise<void> {
   const since = (await orders()).orders.at(-1)?.at ?? 0;
   await eventually(within, async () => {
@@ -66,7 +66,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
   beforeAll(async () => {
     await bring(WITH_EGRESS);
     await ordersComeFrom(WITNESS);
-    // What the workers of before were refused meanwhile.
+    // Clears the refusals that the previous workers caused meanwhile.
     await request(`${EXCHANGE}/lab/reset`, { method: "POST" });
   }, 600_000);
   afterEach(async () => {
@@ -77,7 +77,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     await bring("lab");
     loadEnvironment("lab");
   }, 600_000);
-  /** Nothing came from an address that the key is not for, nothing came twice, and no pause was longer than the one that is promised. */
+  /** Asserts that no order came from an unlisted address or came twice, and that no gap exceeded the guarantee. */
   const allWereTaken = async () => {
     const { refusedBySource, duplicates, orders: taken } = await orders();
     expect({ refusedBySource, duplicates }).toEqual({ refusedBySource: {}, duplicates: [] });
@@ -102,7 +102,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
   const shell = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output.trim();
   const PUBLIC_IP = `http://${lab.exchange.publicAddress}:8080/ip`;
   const [{ name: NODE, tailnetAddress: NODE_ADDRESS }] = environment.nodes;
-  /** A request from the API's container on that node, which is in the egress network. */
+  /** Sends a request from an API container, which is in the egress network. */
   const fromEgressNetwork = (url: string) =>
     shell(
       NODE,
@@ -111,7 +111,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     );
 
   test("the egress network reaches a published port of its own node under Docker 29's rules", async () => {
-    // Docker 29 translates the destination for traffic from its bridges too, and accepts it. An older engine is made to.
+    // Docker 29 also translates and accepts traffic from its bridges. These rules make an older engine do the same.
     const port = environment.ports.convex;
     const rules = (verb: string) =>
       `target=$(iptables -t nat -S DOCKER | sed -n 's/.* tcp .*--dport ${port} .*--to-destination //p')
@@ -139,7 +139,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     });
   });
 
-  /** Nobody trades while the data's node is lost, wherever the worker is. */
+  /** Moves the worker off the data node, whose loss stops trading wherever the worker runs. */
   const awayFromData = async () => {
     const [{ NodeName, NodeID, ID }] = await running(JOBS.worker);
     if (NodeName !== environment.dataPlane.node) return;
@@ -208,7 +208,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
 
   test("a node that leaves by an address of its own gives the worker to the other one", async () => {
     const [{ NodeName: node }] = await running(JOBS.worker);
-    // As an operator may do by hand in search of a fault.
+    // Imitates a manual change that an operator might make while debugging.
     await inMachine(
       node,
       "sh",

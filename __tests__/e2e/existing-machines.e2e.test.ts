@@ -76,7 +76,7 @@ async function readDoctorsFindings(): Promise<{ id: string; verdict: string; men
   return checks.filter(({ verdict }: { verdict: string }) => verdict !== "pass");
 }
 
-/** Runs on each node the script that doctor prints for it. @returns on how many */
+/** Runs on each node the script that doctor prints for it. @returns the number of nodes */
 async function applyDoctorsFixes(suffix: string): Promise<number> {
   const failed = (await readDoctorsFindings()).filter(({ id, verdict }) => id.endsWith(suffix) && verdict === "fail");
   for (const { id, mend } of failed) {
@@ -90,7 +90,9 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
   return failed.length;
 }
 
-/** What must not change: the processes of the operator's jobs, and Consul's processes, files and data. */
+/**
+ * Reads the state that must not change: the processes of the operator's jobs, and Consul's processes, files and data.
+ */
 async function readTheirs(): Promise<string[]> {
   const token = `CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}`;
   const consul =

@@ -1,4 +1,4 @@
-/** Machines that stop, hang and are cut off: what runs on, what moves, and how long it takes. */
+/** Stopped, hung and partitioned machines: what keeps running, what moves, and how long that takes. */
 import { JOBS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import type { LeaseStatus } from "../../scripts/worker/assess";
@@ -32,7 +32,7 @@ describeUnless(labMissing(), "failures", () => {
 
   test("a node is killed: its services answer through the other one, the worker moves, and all is well when it is back", async () => {
     const [worker] = await running(JOBS.worker);
-    // The data node holds what cannot move; the worker is followed wherever else it is.
+    // The data node's jobs cannot move, so the test kills the other node.
     const lost = "server-2";
     const survivor = SECOND_GATEWAY.replace("28787", "18787");
     const began = Date.now();
@@ -44,7 +44,7 @@ describeUnless(labMissing(), "failures", () => {
           expect((await running(JOBS.worker)).map((a) => a.NodeName)).toEqual(["server-1"]),
         );
         says("the worker's allocation runs on the other node after its node was killed", began);
-        // The lost one's session has to end first, and its lock-delay after it.
+        // The lost worker's session must expire first, and then its lock-delay.
         await eventually(45, async () =>
           expect(await gvfxLease<LeaseStatus>("status")).toMatchObject({
             exit: 0,
@@ -126,7 +126,7 @@ describeUnless(labMissing(), "failures", () => {
         expect((await inMachine("server-2", "tailscale", "status")).output).toContain("100.127.0.11");
         expect((await inMachine("server-2", "systemctl", "is-active", "nomad")).output.trim()).toBe("active");
       });
-      // The lab's relay is the control server's own, and peers find a member that has started again by a relay.
+      // The control server is also the lab's relay, and peers need a relay to find a restarted member.
       const began = Date.now();
       await gvfxLab("heal");
       await well();

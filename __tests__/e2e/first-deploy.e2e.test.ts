@@ -20,7 +20,10 @@ import { somebodys } from "../environments/somebody";
 import { describeUnless } from "../systems/terraform/terraform";
 import { eventually, gvfxLab, inMachine, labMissing } from "./lab-fixture";
 
-/** This machine is no member of a lab's tailnet: on a container network it reaches the machines by their addresses, as an operator does. */
+/**
+ * This machine is not on a lab's tailnet. On a container network it reaches the machines by address, as an operator
+ * does.
+ */
 const MACHINES = "lab-without-tailnet";
 const environment = loadEnvironment(MACHINES);
 const lab = environment.lab!;
@@ -31,7 +34,10 @@ const checkout = mkdtempSync(join(tmpdir(), "gvfx-operator-"));
 const agent = join(checkout, "agent.sock");
 let sshAgent: ReturnType<typeof spawn> | undefined;
 
-/** The lab's machines as an operator describes what exists: nothing is read from a lab's states, and everything is pinned. */
+/**
+ * Describes the lab's machines as an operator would describe existing ones: nothing comes from a lab's states, and
+ * everything is pinned.
+ */
 function operatorsEnvironment(): EnvironmentInput {
   const { hostKeys, consul } = labAccess(environment);
   const { lab: _machines, ...input } = labInput;
@@ -63,7 +69,7 @@ function operatorsEnvironment(): EnvironmentInput {
       },
     },
     images: { ...input.images, lockFile: "environments/production.images.json" },
-    // Of the later data move: the example's form, another name.
+    // For the later data move: the example's structure with a different name.
     dataMove: { ...input.dataMove, app: somebodys(example.dataMove.app) },
     backend: { kind: "local", folder: ".gvfx/state/production" },
   } as EnvironmentInput;
@@ -76,9 +82,11 @@ function writeEnvironment(input: EnvironmentInput): void {
   );
 }
 
-/** What a command finds wrong with machines in containers and a worker that is still legacy's; everything else must be well. */
+/**
+ * Failures that are expected with machines in containers and the worker still on legacy. Every other check must pass.
+ */
 const EXPECTED: Readonly<Record<string, RegExp>> = {
-  // A slow disk is this machine's.
+  // This machine's disk may be slow.
   "npm run doctor": /^✗ fail +synchronous writes /,
   "npm run gvfx -- smoke": /^✗ fail +every pair has recent rows in every live feed /,
 };
@@ -102,7 +110,7 @@ function credentials(): Readonly<Record<string, string | undefined>> {
   };
 }
 
-/** As typed at a terminal in the checkout; every question is answered with y. */
+/** Runs a command line on a terminal in the checkout, and answers every prompt with y. */
 async function typed(line: string): Promise<string> {
   const token = line.endsWith("smoke") ? { API_TOKEN: await apiTokenOf(labAccess(environment).vault!) } : {};
   const said: string[] = [];
@@ -138,7 +146,7 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
       await run("ssh-add", ["-l"], { env: { SSH_AUTH_SOCK: agent }, accept: [1] });
     });
     await run("ssh-add", ["-"], { env: { SSH_AUTH_SOCK: agent }, input: labAccess(environment).sshPrivateKey });
-    // What an operator's own pipeline has pushed and pinned.
+    // Simulates images that an operator's own pipeline has pushed and pinned.
     const lockFile = join(checkout, "environments", "production.images.json");
     await new LabRegistry({ ...environment, images: { ...environment.images, lockFile } }, lab).distribute(
       () => undefined,

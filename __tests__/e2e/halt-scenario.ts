@@ -11,13 +11,13 @@ import { readAlerts } from "./received-alerts";
 import { log } from "./sequence";
 
 const RECOVER_WITHIN_S = 180;
-/** Several attempts by every route. */
+/** Long enough for several order attempts by every route. */
 const OBSERVE_MS = 4_000;
 
 type Report = TradingState & { readonly verdict: string; readonly exit: number };
 
 export class HaltScenario {
-  /** GVFX_ENV. */
+  /** Value of GVFX_ENV. */
   selected = LAB;
   attempts!: OrderAttempts;
   private ordersAtHalt = NaN;
@@ -50,7 +50,7 @@ export class HaltScenario {
     );
   }
 
-  /** Orders are counted from the moment the command returns. */
+  /** Halts trading. Orders are counted from the moment the command returns. */
   async halt(reason: string): Promise<Report> {
     const began = Date.now();
     const report = await this.trading(`halt --reason ${reason}`);
@@ -61,7 +61,7 @@ export class HaltScenario {
     return report;
   }
 
-  /** The safety assertion. */
+  /** Asserts that no order has passed the halt. */
   async expectNoOrders(): Promise<void> {
     await pause(OBSERVE_MS);
     const opening = (await readOrders()).slice(this.ordersAtHalt).filter(({ reduceOnly }) => !reduceOnly);

@@ -1,4 +1,4 @@
-/** The lab as end-to-end tests use it: started by the very command that people use, and looked at through its APIs. */
+/** The lab for end-to-end tests: started with the same command that people use, and inspected through its APIs. */
 import { spawnSync } from "node:child_process";
 import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
@@ -8,21 +8,24 @@ import { labAccess, type Endpoint, type LabAccess } from "../../scripts/systems/
 import { request, type HttpResponse } from "../../scripts/systems/http";
 import { run, type RunResult } from "../../scripts/systems/run";
 
-/** What GVFX_ENV says of the lab that the tests run on; the setup before all tests chooses it. */
+/** GVFX_ENV of the lab under test. The global setup chooses it. */
 export const LAB = process.env.GVFX_E2E_LAB ?? "lab";
 export const environment = loadEnvironment(LAB);
 export const lab = environment.lab!;
 export const namespace = environment.nomad.namespace;
 
-/** Of the largest official image, on a slow line. */
+/** Timeout for pulling the largest official image on a slow connection. */
 const PULL_LIMIT_MS = 180_000;
 
-/** Why the lab's tests are not run; undefined when they are. The setup before all tests finds it out. */
+/** Returns why the lab's tests are skipped; undefined when they run. The global setup determines it. */
 export function labMissing(): string | undefined {
   return process.env.GVFX_E2E_MISSING || undefined;
 }
 
-/** Why the tests that move, replace or take away the lab's data are not run; undefined when they are. Together they take as long as all the others. */
+/**
+ * Returns why the tests that move, replace or delete the lab's data are skipped; undefined when they run. Together they
+ * take as long as all the others.
+ */
 export function dataTestsMissing(): string | undefined {
   return (
     labMissing() ??
@@ -57,12 +60,14 @@ export function findMissing(): string | undefined {
     "debian:bookworm-slim",
     ...Object.values(sources),
   ].filter((image) => !image.startsWith("gvfx-lab/"));
-  // The first that is not to be had ends the search: a machine without a registry would wait for each.
+  // Stops at the first unavailable image: without registry access, each would wait for its timeout.
   const absent = official.find((image) => !isThere(image));
   return absent && `the image ${absent} is neither in the engine nor to be had`;
 }
 
-/** Whether the images are there, or to be had, without which the lab has a container network in place of its tailnet. */
+/**
+ * Whether the images for the lab's tailnet are present or can be pulled. Without them the lab uses a container network.
+ */
 export function canHaveTailnet(): boolean {
   return ["headscale/headscale:main-f20f1f1", "tailscale/tailscale:stable"].every(isThere);
 }
@@ -76,14 +81,18 @@ function isThere(image: string): boolean {
 
 /** Variables with which every gvfx command of these tests runs. */
 export const GVFX_LAB = {
-  // The setup chooses it after it has read this.
+  // A getter, because the setup chooses the lab after it has loaded this module.
   get GVFX_ENV() {
     return process.env.GVFX_E2E_LAB ?? LAB;
   },
   CI: "true",
 };
 
-/** Runs `gvfx data ...` for the lab. @param name of the environment, when it is another of the lab's @returns also all that it said, errors included */
+/**
+ * Runs `gvfx data ...` for the lab.
+ * @param name another variant of the lab's environment
+ * @returns the result, with all output including errors
+ */
 export async function gvfxData(
   args: readonly string[],
   accept: readonly number[] = [0],
@@ -103,7 +112,7 @@ export function gvfxLab(...args: string[]): Promise<RunResult> {
   return run(process.execPath, ["scripts/gvfx.mjs", "lab", ...args], { env: GVFX_LAB });
 }
 
-/** Runs `gvfx lease ...` for the lab and reads its JSON; statuses 0 and 1 are answers. */
+/** Runs `gvfx lease ...` for the lab and parses its JSON. Exit statuses 0 and 1 are both accepted. */
 export async function gvfxLease<T>(...args: string[]): Promise<T & { readonly exit: number }> {
   const { status, output } = await run(process.execPath, ["scripts/gvfx.mjs", "lease", ...args, "--json"], {
     env: GVFX_LAB,
@@ -118,10 +127,10 @@ export function access(): LabAccess & { readonly nomad: Endpoint } {
   return { ...all, nomad: all.nomad };
 }
 
-/** What `gvfx lab up` said when the tests began. */
+/** File with the output of `gvfx lab up` from the start of the tests. */
 export const UP_OUTPUT = ".gvfx/lab/e2e-up.txt";
 
-/** The API's Bearer token, as a caller of it would be given it. */
+/** Returns the API's Bearer token. */
 export async function apiToken(): Promise<string> {
   const vault = access().vault!;
   const answer = await request(`${vault.address}/v1/${environment.vault!.kvMount}/data/app/api-token`, {
@@ -131,10 +140,10 @@ export async function apiToken(): Promise<string> {
   return (JSON.parse(answer.text) as { data: { data: { API_TOKEN: string } } }).data.data.API_TOKEN;
 }
 
-/** The backend on its published port. */
+/** URL of Convex on its published port. */
 export const CONVEX = "http://127.0.0.1:13310";
 
-/** What a query of Convex answers. */
+/** Runs a Convex query and returns its result. */
 export async function query<T>(path: string, args: unknown): Promise<T> {
   const answer = await request(`${CONVEX}/api/query`, {
     method: "POST",
@@ -150,7 +159,7 @@ export async function query<T>(path: string, args: unknown): Promise<T> {
   return value;
 }
 
-/** The worker's ingestion runs that began since then. */
+/** Returns the worker's ingestion runs that started after `since`. */
 export async function runsSince(since: Date): Promise<IngestionRun[]> {
   const { data } = await query<{ data: IngestionRun[] }>("data:query", {
     table: "ingestion_runs",
@@ -162,7 +171,7 @@ export async function runsSince(since: Date): Promise<IngestionRun[]> {
   return data.filter((row) => row.source_id !== "manual");
 }
 
-/** A question to Nomad with the management token; other headers replace it. */
+/** Sends a request to Nomad with the management token, unless other headers are given. */
 export async function askNomad(
   path: string,
   options: {
@@ -180,7 +189,7 @@ export async function askNomad(
   });
 }
 
-/** The answer's JSON; fails the test with the path when the status is not 200. */
+/** Returns the JSON of a Nomad response. Fails the test, naming the path, when the status is not 200. */
 export async function nomadJson<T>(path: string): Promise<T> {
   const answer = await askNomad(path);
   if (answer.status !== 200)
@@ -238,7 +247,7 @@ export function onLegacy(...commands: string[]): Promise<RunResult> {
   return inMachine("legacy", "runuser", "-l", host.ssh.user, "-c", ["cd " + checkout, ...commands].join(" && "));
 }
 
-/** Machine from which an operator looks. */
+/** The machine that serves as the operator's. */
 export const OPERATOR = lab.tailnet ? "operator" : "device";
 
 /** Runs a program in a machine's container. */
@@ -253,7 +262,7 @@ export async function inTask(job: string, task: string, ...command: string[]): P
   return inMachine(allocation.NodeName, "docker", "exec", `${task}-${allocation.ID}`, ...command);
 }
 
-/** A question to the app's own database; each line, its columns divided by "|". */
+/** Queries the app's database. Returns one line per row, with columns separated by "|". */
 export async function askApp(sql: string): Promise<string[]> {
   const { output } = await inTask(
     JOBS.postgres,

@@ -1,4 +1,4 @@
-/** Brings the lab up once for all end-to-end tests; what the command said is kept for those that read it. */
+/** Starts the lab once for all end-to-end tests, and saves the command's output for the tests that read it. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { findCarriedRate } from "./carried-rate";
 import { canHaveTailnet, findMissing, gvfxLab, UP_OUTPUT } from "./lab-fixture";
@@ -6,7 +6,7 @@ import { printTroubles } from "./troubles.cjs";
 
 export default async function setUp(): Promise<void> {
   const missing = findMissing();
-  // Test files run in processes of their own, which inherit it.
+  // Test files run in separate processes, which inherit this variable.
   process.env.GVFX_E2E_MISSING = missing ?? "";
   if (missing !== undefined) {
     process.stderr.write(`not run: the lab and every test in it (${missing})\n`);

@@ -10,7 +10,7 @@ import { log } from "./sequence";
 
 const LAPTOP = containerName("operator");
 const CLONE = "/home/operator/platform";
-/** Stands for a checkout of the app: it has the stand-ins for its Convex functions. */
+/** Stands in for a checkout of the app, with doubles of its Convex functions. */
 export const APP_CHECKOUT = "/home/operator/app";
 const PROFILE = "/home/operator/operator.sh";
 

@@ -125,7 +125,7 @@ describeUnless(labMissing(), "lifecycle", () => {
   });
 
   step("deploy: legacy runs the worker, and Nomad's stands by", 20, async () => {
-    // The journal of an earlier lab.
+    // Removes the journal of an earlier lab.
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
     await enableLegacyTicks();
@@ -240,7 +240,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     const alerts = await readAlerts(consulStoppedAt);
     expect(alerts.filter(isResolution)).toMatchObject([{ kind: "outage" }]);
     expect(alerts.findLast(({ kind }) => kind === "outage")?.severity).toBe("info");
-    // Not while Consul was still down.
+    // No resolution may have arrived while Consul was still down.
     expect((await readAlerts(consulStartedAt)).filter(isResolution)).toHaveLength(1);
   });
 
@@ -292,7 +292,8 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect(overlapsOf(stretches)).toEqual([]);
     const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
     expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
-    // A new one after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the rollback.
+    // A new worker starts after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the
+    // rollback.
     expect(workers).toBeGreaterThanOrEqual(7);
   });
 });

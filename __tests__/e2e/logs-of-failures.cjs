@@ -1,7 +1,7 @@
 "use strict";
 const { printTroubles } = require("./troubles.cjs");
 
-/** After a file with failures: what the lab looks like, and what was said in it. */
+/** Jest reporter that prints the lab's state and logs after a test file with failures. */
 module.exports = class LogsOfFailures {
   onTestResult(_test, { numFailingTests, testFilePath }) {
     if (numFailingTests > 0 && !/cloud\.e2e/.test(testFilePath))

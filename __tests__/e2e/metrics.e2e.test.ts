@@ -1,4 +1,4 @@
-/** What is measured, kept and told, by the real Prometheus of the lab. */
+/** Metrics and alerts, tested with the lab's real Prometheus. */
 import { MEASURED } from "../../contracts/services";
 import { alertRules } from "../../constructs/metrics/rules";
 import { screen } from "../../constructs/metrics/screen";
@@ -48,7 +48,8 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
 
   test("every panel has something to draw", async () => {
     const panels = screen(environment).sections.flatMap((section) => section.panels);
-    // The doubles keep their orders at the exchange's, and the first backup may take ten minutes to come.
+    // These panels may be empty: the doubles record orders only at the exchange, and the first backup may take ten
+    // minutes.
     const later = ["Orders per 10 minutes", "Backup age", "Backup lag"];
     const drawn = panels.filter(({ title }) => !later.includes(title));
     await eventually(60, async () => {

@@ -1,4 +1,7 @@
-/** The data move for real: legacy's Convex with every kind of value to the platform's and back, by the commands that an operator types. */
+/**
+ * A real data move, with the operator's commands: every kind of value goes from legacy's Convex to the platform's and
+ * back.
+ */
 import { spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +29,7 @@ import {
 const { workerOwner, traffic, evidence } = kvPaths(namespace);
 const MOVES = movesFolder(environment.name);
 const MIB = 2 ** 20;
-/** The double of a worker begins an ingestion run every ten seconds. */
+/** Seconds to wait for an ingestion run. The worker's double starts one every ten seconds. */
 const A_RUN = 30;
 
 const json = async <T>(args: readonly string[], accept?: readonly number[]): Promise<T> =>
@@ -38,12 +41,12 @@ const consulKey = async (path: string): Promise<string> => (await askConsul(`/v1
 const { commands } = environment.legacy;
 /** Starts the legacy processes that write and are not running, as the legacy host's login user. */
 const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker);
-/** The worker is Nomad's then. */
+/** Stops the legacy worker, so that Nomad's can take over. */
 const stopLegacyWorker = () => onLegacy("scripts/stop-worker.sh");
 const newestRun = async (): Promise<string> =>
   (await query<{ data: readonly { readonly started_at: string }[] }>("ingestion_runs:list", { page: 1, page_size: 1 }))
     .data[0]?.started_at ?? "";
-/** The data set's tables; the app's own are written while the lab runs. */
+/** Matches the test data set's tables. The app's own tables change while the lab runs. */
 const OURS = /^(set_|_storage$)/;
 const ofOurs = (tables: readonly TableDiff[]) =>
   tables
@@ -52,7 +55,7 @@ const ofOurs = (tables: readonly TableDiff[]) =>
 const same = (tables: readonly TableDiff[]) =>
   ofOurs(tables).map(({ table }) => ({ table, added: 0, removed: 0, changed: 0 }));
 
-/** Begins a move and kills its process, with no chance to tidy up, once it has said something. */
+/** Starts a move, and kills it without clean-up once its output matches `sign`. */
 async function killedAt(sign: RegExp, ...args: string[]): Promise<void> {
   const child = spawn(process.execPath, ["scripts/gvfx.mjs", "data", ...args], {
     env: { ...process.env, ...GVFX_LAB },
@@ -84,9 +87,9 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-move-"));
     set = join(folder, "set.zip");
     kept = join(folder, "kept.zip");
-    // The journal of a lab that is gone says nothing of this one.
+    // An earlier lab's journal does not apply to this lab.
     rmSync(MOVES, { recursive: true, force: true });
-    // Nomad's worker stands by and its api is asked by nobody: what is moved has one writer, legacy's.
+    // Nomad's worker stands by and its API gets no traffic, so legacy is the only writer of the moved data.
     trafficBefore = await consulKey(traffic);
     await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "legacy" });
     await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "legacy" });
@@ -97,7 +100,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
   afterAll(async () => {
     const undone =
       moves(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
-    // As the lab has them: an undo that broke off may have left them stopped.
+    // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
     await startLegacy();
     await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
     await stopLegacyWorker();
@@ -158,7 +161,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     const lines = (text: string) => text.split("\n").filter((line) => !/^(CONVEX|TIMESCALE)_URL=/.test(line));
     expect(lines(await legacyEnv())).toEqual(lines(envBefore));
     expect(await legacyEnv()).not.toBe(envBefore);
-    // What legacy had ingested is in the platform's Postgres, and it goes on there.
+    // Legacy's ingested data is in the platform's Postgres, and ingestion continues there.
     const trades = async () => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
     const moved = await trades();
     expect(moved).toBeGreaterThan(0);
@@ -175,13 +178,13 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await gvfxData(["import", there, "--to", "legacy", "--replace-everything"]);
     const back = await json<{ tables: TableDiff[] }>(["diff", there, "--against", "legacy"], [0, 1]);
     expect(ofOurs(back.tables)).toEqual(same(back.tables));
-    // Legacy's own Convex has no writer now: nothing but the runs that the import closed may differ.
+    // Legacy's own Convex has no writer now, so only the runs that the import closed may differ.
     expect(
       back.tables.filter(
         ({ table, added, removed, changed }) => table !== "ingestion_runs" && added + removed + changed > 0,
       ),
     ).toEqual([]);
-    // An undo brings legacy back to what it had.
+    // An undo restores legacy's original data.
     const [move] = moves(MOVES);
     await gvfxData(["import", join(MOVES, move, "legacy.zip"), "--to", "legacy", "--replace-everything"]);
   }, 300_000);

@@ -41,13 +41,13 @@ export async function startLabWithS3(): Promise<void> {
   for (const [field, value] of Object.entries(S3_KEYS))
     await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);
   await operator.run(`${GVFX} secrets init </dev/null`);
-  // As after a cutover.
+  // Sets the switches as they are after a cutover.
   await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
   await awaitStream();
   await backup();
 }
 
-/** The data then stays as it is, so that it can be compared. */
+/** Stops the worker, so that the data stays unchanged and can be compared. */
 export async function stopWorker(): Promise<void> {
   await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
   await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
@@ -67,7 +67,7 @@ export async function expectRestored(fingerprint: Fingerprint): Promise<void> {
   expect(withoutLease(await readFingerprint())).toEqual(withoutLease(fingerprint));
 }
 
-/** Convex rewrites the one row of its lease whenever it starts. */
+/** Returns a fingerprint without Convex's lease, whose one row is rewritten at every start. */
 function withoutLease({ convex, tables }: Fingerprint): Fingerprint {
   return { convex, tables: tables.filter((table) => !(table as { name: string }).name.endsWith(".public.lease")) };
 }

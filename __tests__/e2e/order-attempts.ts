@@ -8,7 +8,7 @@ import { FRONTEND_PROXY } from "../../scripts/systems/app/request";
 import { request, type RequestOptions } from "../../scripts/systems/http";
 import { apiToken, askApp, askConsul, CONVEX, eventually, inMachine, OPERATOR, query } from "./lab-fixture";
 
-/** On server-2, which stays up when the data node is lost. */
+/** The gateway's API on server-2, which stays up when the data node is lost. */
 export const API = "http://127.0.0.1:28787";
 const GATEWAY_ROUTES = [
   "http://127.0.0.1:18787/agent/enable",
@@ -57,7 +57,10 @@ export async function armAgent(): Promise<void> {
   expect(JSON.parse(text).status).toBe("success");
 }
 
-/** The app's own risk policy, which its first order creates, would soon stop the attempts and hide a halt that fails. */
+/**
+ * Lifts the app's risk limits. Its first order creates a risk policy that would soon stop the attempts and hide a
+ * failed halt.
+ */
 export async function liftRiskLimits(): Promise<void> {
   await askApp(`DO $$ BEGIN IF to_regclass('account_risk_policies') IS NOT NULL THEN
     UPDATE account_risk_policies SET max_total_exposure = 1e12, max_instrument_exposure = 1e12, max_open_positions = 1e9;

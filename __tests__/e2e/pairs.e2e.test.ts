@@ -41,7 +41,7 @@ interface Intrusion extends Ended {
   readonly typed: string;
 }
 
-/** @param onLine told of each line, with the process */
+/** Runs a gvfx command line. @param onLine called for each output line, with a function that interrupts the process */
 function gvfx(typed: string, onLine: (line: string, interrupt: () => void) => void = () => undefined): Promise<Ended> {
   const child = spawn(process.execPath, ["scripts/gvfx.mjs", ...typed.split(" ")], {
     env: { ...process.env, ...GVFX_LAB },
@@ -60,7 +60,10 @@ function gvfx(typed: string, onLine: (line: string, interrupt: () => void) => vo
   });
 }
 
-/** Begins one of the others in each step; each is at work for as long as it takes, beside what follows. */
+/**
+ * Runs a command, and starts one of `others` in each of its steps. Each of those runs to completion alongside the later
+ * steps.
+ */
 async function withOthers(
   typed: string,
   others: readonly string[],
@@ -68,7 +71,7 @@ async function withOthers(
   const begun: Promise<Intrusion>[] = [];
   const ended = await gvfx(typed, (line) => {
     const [at] = /^\d+\/\d+ .*/.exec(line) ?? [];
-    // The first look changes nothing, and is in nobody's way.
+    // The first step only inspects, so it conflicts with nothing.
     if (at === undefined || at.startsWith("1/")) return;
     const other = others[begun.length % others.length];
     begun.push(gvfx(other).then((end) => ({ ...end, at, typed: other })));
@@ -76,7 +79,10 @@ async function withOthers(
   return { ...ended, intrusions: await Promise.all(begun) };
 }
 
-/** By a claim; some find something else in their way first, and the last ones may come when all is over. */
+/**
+ * Returns the commands that a claim refused. Some fail for another reason first, and the last ones may start after the
+ * procedure has ended.
+ */
 const refused = (intrusions: readonly Intrusion[]): readonly Intrusion[] =>
   intrusions.filter(
     ({ status, said }) =>
@@ -85,7 +91,7 @@ const refused = (intrusions: readonly Intrusion[]): readonly Intrusion[] =>
 const didSomething = (intrusions: readonly Intrusion[], typed: string): readonly Intrusion[] =>
   intrusions.filter((other) => other.typed.startsWith(typed) && other.status === 0);
 
-/** The app's, by the gateway. @param to what it is set to first */
+/** Reads the app's kill switch through the gateway. @param to value to set first */
 async function killSwitch(to?: boolean): Promise<unknown> {
   const api = "http://127.0.0.1:18787";
   const headers = { authorization: `Bearer ${await apiToken()}`, "x-ops-role": "operator", "x-actor": "e2e" };
@@ -112,7 +118,7 @@ async function awaitMonitorMidpoint(): Promise<void> {
   });
 }
 
-/** In its entries of the cutover's ledger that are about the worker. */
+/** Returns the guardian's entries about the worker in the cutover ledger. */
 async function guardianSaid(since: Date): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
   const entries = await nomadJson<{ Path: string; CreateTime: number }[]>(`/v1/vars?prefix=${GUARDIAN_LEDGER}&${at}`);
@@ -172,7 +178,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
       "data import missing.zip --to nomad",
     ]);
     expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("is done")]);
-    // Until something is changed a cutover is in nobody's way, and legacy has the worker already.
+    // A cutover conflicts with nothing until its first change, and legacy already has the worker.
     const changed = intrusions.filter(({ at }) => Number.parseInt(at, 10) > 6);
     expect([didSomething(changed, "lease give"), didSomething(changed, "data move")]).toEqual([[], []]);
     expect(refused(changed).length).toBeGreaterThan(1);
@@ -194,7 +200,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(await killSwitch()).toMatchObject({ kill_switch: true });
     await killSwitch(false);
 
-    // Nor is it silent when none runs.
+    // The guardian also reports when no worker runs.
     await expectOneWorkerDuring(async () => {
       const stoppedAt = new Date();
       await setJobStopped(JOBS.worker, true);

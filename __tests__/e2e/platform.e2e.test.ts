@@ -1,4 +1,4 @@
-/** The whole platform for real: deployed from nothing, looked at, deployed again, destroyed. */
+/** The whole platform in the lab: deployed from scratch, inspected, redeployed and destroyed. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,7 +45,10 @@ const LONG_RUNNING: readonly JobName[] = jobsOf(environment).filter(
   (job) => job !== JOBS.backup && job !== JOBS.images,
 );
 
-/** 0x01: RPC in the clear; 0x04: RPC over TLS (helper/pool of Nomad). A second is long on one machine. */
+/**
+ * Script that probes Nomad's RPC port. The first byte 0x01 selects plaintext and 0x04 selects TLS (Nomad's
+ * helper/pool). On one machine, a second is a generous timeout.
+ */
 const RPC_QUESTIONS = String.raw`
 import json, socket, ssl
 def connect(first):
@@ -120,7 +123,7 @@ describeUnless(labMissing(), "the lab", () => {
     });
 
     test("Nomad's RPC speaks TLS with a client certificate of the cluster's authority, and nothing else", async () => {
-      // The port is not published: the questions are asked on one node, of another, with Nomad's own leading byte.
+      // The port is not published, so one node probes another, using Nomad's protocol byte.
       const answers = JSON.parse((await inMachine("server-1", "python3", "-c", RPC_QUESTIONS)).output) as Record<
         string,
         string
@@ -149,7 +152,7 @@ describeUnless(labMissing(), "the lab", () => {
       expect((await askConsul("/v1/kv/gvfx/worker-owner", { token: "", method: "PUT", body: "nobody" })).status).toBe(
         403,
       );
-      // By the lease's own requests: reads come back empty, writes are refused, and no session is made.
+      // Uses the lease's own requests: reads return nothing, writes are refused, and no session is created.
       const transaction = (operation: object) =>
         askConsul("/v1/txn?consistent", { token: "", method: "PUT", body: JSON.stringify([{ KV: operation }]) });
       expect(JSON.parse((await transaction({ Verb: "get", Key: "gvfx/worker-owner" })).text)).toMatchObject({
@@ -241,7 +244,7 @@ describeUnless(labMissing(), "the lab", () => {
       );
       expect([name, wanted.filter((image) => !present.has(image))]).toEqual([name, []]);
     }
-    // The platform's own way: the periodic job, forced as its next run would be.
+    // Uses the platform's own mechanism: forces a run of the periodic job.
     expect(
       (await askNomad(`/v1/job/${JOBS.images}/periodic/force?namespace=${namespace}`, { method: "POST" })).status,
     ).toBe(200);
@@ -262,7 +265,7 @@ describeUnless(labMissing(), "the lab", () => {
 
   describe("the worker is one", () => {
     const status = () => gvfxLease<LeaseStatus>("status");
-    /** What each registered allocation says of itself. */
+    /** Returns the status that each registered allocation reports. */
     const said = ({ seen: { workers } }: LeaseStatus) =>
       "problem" in workers
         ? [workers]
@@ -285,11 +288,11 @@ describeUnless(labMissing(), "the lab", () => {
     }, 45_000);
 
     test("given to legacy, Nomad's stands by within seconds and ingests nothing; given back, it runs; and never do two", async () => {
-      // A run lasts ten seconds: those that were under way belong to it.
+      // A run lasts ten seconds, so this includes those already in progress.
       const since = new Date(Date.now() - 30_000);
       const before = (await running(JOBS.worker)).map(({ ID }) => ID);
       try {
-        // Nobody on the legacy host waits for the lease, so nobody takes it.
+        // No worker on the legacy host waits for the lease, so it stays free.
         const given = await gvfxLease<GiveResult>("give", "legacy", "--timeout", "6s");
         if (!("releasedAfterMs" in given)) process.stderr.write(`${JSON.stringify(given)}\n`);
         expect(given).toMatchObject({
@@ -308,7 +311,7 @@ describeUnless(labMissing(), "the lab", () => {
         const runs = await runsSince(since);
         expect(runs.length).toBeGreaterThan(0);
         expect(runs.filter((row) => Date.parse(row.last_tick_at ?? row.started_at) > quiet.getTime())).toEqual([]);
-        // Only a look at the legacy host and the operator's word show that none runs there.
+        // Only a check of the legacy host and the operator's confirmation show that no worker runs there.
         expect(await gvfxLease<GiveResult>("give", "nomad", "--timeout", "30s")).toMatchObject({
           exit: 1,
           outcome: "refused",
@@ -316,7 +319,7 @@ describeUnless(labMissing(), "the lab", () => {
           found: "legacy",
         });
         await onLegacy(environment.legacy.commands.startWorker);
-        // As before a cutover: one worker, which knows of no lease.
+        // As before a cutover: one worker, which does not use the lease.
         expect(await status()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
         expect((await gvfxLab("status")).output).toMatch(/owner legacy; .*the legacy worker runs without it/);
         expect(await gvfxLease<GiveResult>("give", "nomad", "--legacy-worker-stopped")).toMatchObject({
@@ -337,7 +340,7 @@ describeUnless(labMissing(), "the lab", () => {
       expect(overlaps(runs)).toEqual([]);
       expect(duplicateRuns(runs)).toEqual([]);
       expect(new Set(runs.map((row) => row.instance)).size).toBe(2);
-      // By a key alone: nothing was redeployed and nothing restarted.
+      // Only a Consul key changed: nothing was redeployed or restarted.
       expect((await running(JOBS.worker)).map(({ ID }) => ID)).toEqual(before);
       await gvfxLab("status");
     }, 120_000);
@@ -421,7 +424,7 @@ describeUnless(labMissing(), "the lab", () => {
       ...readdirSync(".gvfx/lab/logs").map((file) => `.gvfx/lab/logs/${file}`),
       ...LAB_STACKS.map((stack) => `${OUTPUT_FOLDER}/stacks/${stack}/cdk.tf.json`),
     ];
-    // The search itself is tried on a text that does hold one.
+    // Verifies the search on a text that does contain a secret.
     expect(values.filter((value) => `x${values[0]}x`.includes(value))).toHaveLength(1);
     expect(statSync(".gvfx/state/lab").mode & 0o077).toBe(0);
     for (const file of files.filter((name) => statSync(name).isFile())) {
@@ -450,9 +453,9 @@ describeUnless(labMissing(), "the lab", () => {
         "-c",
         `jq '.client = {enabled: true, node_class: "witness", options: {"fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce"}}' /tmp/agent.json >${config} && systemctl restart nomad`,
       );
-      // A client that starts waits a minute for Vault, to which the tailnet gives the witness no way.
+      // A starting client waits a minute for Vault, which the tailnet policy blocks for the witness.
       await eventually(120, async () =>
-        // Nomad remembers a machine of that name that is gone.
+        // Nomad may still list a former machine with the same name.
         expect(await nomadJson("/v1/nodes")).toContainEqual(
           expect.objectContaining({ Name: "witness", Status: "ready", NodeClass: "witness" }),
         ),

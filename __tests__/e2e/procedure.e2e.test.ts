@@ -1,4 +1,7 @@
-/** The whole procedure for real, under load: to Nomad, back to legacy, and again; and the executor killed at every step of either way. */
+/**
+ * The real cutover under load: to Nomad, back to legacy, and to Nomad again. The executor is also killed at every step
+ * in both directions.
+ */
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
@@ -28,19 +31,19 @@ const MOVES = movesFolder(environment.name);
 /** Speed targets, so they need an idle machine. */
 const REHEARSAL_GOAL_S = 600;
 const INGESTION_GAP_GOAL_MS = 5_000;
-/** Of either way, with the lab's watch, and what a resumed step looks at again. */
+/** Timeout for either direction, including the lab's watch period and the checks that a resumed step repeats. */
 const A_WAY_MS = 600_000;
 const LAST_STEP_PASSED = /^(\d+)\/\1 [^]*^ +pass: /m;
 
 const { commands } = environment.legacy;
 const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker, commands.startFrontend);
-/** The worker is Nomad's then. */
+/** Stops the legacy worker, so that Nomad's can take over. */
 const stopLegacyWorker = () => onLegacy("scripts/stop-worker.sh");
 const key = async (path: string): Promise<string> => (await askConsul(`/v1/kv/${path}?raw`)).text;
 const setKey = (path: string, value: string) => askConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
 const says = (text: string) => process.stderr.write(`${text}\n`);
 
-/** Runs `gvfx cutover ...` to its end. @returns all that it said */
+/** Runs `gvfx cutover ...` to completion. @returns all its output */
 async function cutover(args: readonly string[], accept: readonly number[] = [0]): Promise<string> {
   const lines: string[] = [];
   await run(process.execPath, ["scripts/gvfx.mjs", "cutover", ...args], {
@@ -62,9 +65,9 @@ const status = async (): Promise<CutoverStatus> =>
   ) as CutoverStatus;
 
 /**
- * Runs it, and kills it, with no chance to tidy up, in the first step that it has not been killed in yet.
- * @param titles of the steps that it was killed in
- * @returns the title of the step; undefined when it came to its end
+ * Runs the cutover, and kills it without clean-up in the first step in which it has not been killed yet.
+ * @param titles the steps in which it was already killed
+ * @returns the title of the step; undefined when the cutover completed
  */
 function killedInNextStep(direction: "run" | "roll-back", titles: ReadonlySet<string>): Promise<string | undefined> {
   const child = spawn(process.execPath, ["scripts/gvfx.mjs", "cutover", direction], {
@@ -81,10 +84,10 @@ function killedInNextStep(direction: "run" | "roll-back", titles: ReadonlySet<st
       const left = steps.filter((title) => !titles.has(title));
       if (killedIn === undefined && left.length > 0) {
         killedIn = left[0];
-        // Somewhere in the step: before its record, in its work, or after it.
+        // Kills at a random point of the step: before its record, during its work, or after it.
         setTimeout(() => child.kill("SIGKILL"), Math.random() * 1_500);
       }
-      // The next one's turn comes too: it must not end unseen.
+      // The next step has started too, and must not finish without being killed.
       if (left.length > 1) child.kill("SIGKILL");
       // No title follows the last step, which may end before the timer does.
       if (left.length > 0 && LAST_STEP_PASSED.test(said)) child.kill("SIGKILL");
@@ -97,7 +100,7 @@ function killedInNextStep(direction: "run" | "roll-back", titles: ReadonlySet<st
   });
 }
 
-/** Until it comes to its end by itself. @returns the steps that it was killed in */
+/** Repeats the kills until the cutover completes. @returns the steps in which it was killed */
 async function killedAtEveryStep(direction: "run" | "roll-back"): Promise<string[]> {
   const titles = new Set<string>();
   for (;;) {
@@ -108,11 +111,11 @@ async function killedAtEveryStep(direction: "run" | "roll-back"): Promise<string
   }
 }
 
-/** What no step of either way may do to users. */
+/** No step in either direction may fail, lose or repeat a user's request. */
 const NOTHING_LOST = { failed: 0, lost: 0, repeated: 0 };
 type Suffered = Record<keyof typeof NOTHING_LOST, number>;
 
-/** Users who come while something is done. @returns how to end them, and see what they went through */
+/** Starts simulated user traffic. @returns a function that stops it and returns the results */
 async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
   const users = await startUsers();
   return {
@@ -130,7 +133,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
 
   beforeAll(async () => {
     before = { traffic: await key(traffic), sections: await key(sections) };
-    // Of a run that was broken off; else the journal of a lab that is gone, which says nothing of this one.
+    // Undoes the move of an aborted run. Any other journal belongs to an earlier lab and does not apply.
     if (moves(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
     rmSync(MOVES, { recursive: true, force: true });
     await setKey(traffic, "legacy");
@@ -139,12 +142,12 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
     // A lab that is used again may have been cut over before.
     if (!["none", "back"].includes((await status()).state)) await cutover(["roll-back"]);
     await gvfxData(["move", "--replace-everything"]);
-    // What brought the feeds before this file may have left a silence: it grows out of the window.
+    // Earlier test files may have left a gap in the feeds. Waits until it has left the window.
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
     await gvfxData(["coverage", "--gold", "--wait", "4m"]);
   }, 600_000);
   afterAll(async () => {
-    // As the lab has them, wherever a failure left them.
+    // Restores the lab's normal state, whatever a failure left behind.
     await startLegacy();
     await setKey(traffic, "legacy");
     await setKey(workerOwner, "legacy");

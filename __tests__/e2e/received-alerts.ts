@@ -10,12 +10,12 @@ export interface ReceivedAlert {
   readonly kind: string;
   readonly severity: string;
   readonly summary: string;
-  /** Space-separated ids. */
+  /** Space-separated ids of the alert's causes. */
   readonly causes?: string;
   readonly symptoms?: string;
 }
 
-/** Oldest first. */
+/** Returns the alerts received after `since`, oldest first. */
 export async function readAlerts(since: Date): Promise<ReceivedAlert[]> {
   const { alerts } = JSON.parse((await request(`${DESTINATION}/lab/alerts`)).text) as {
     alerts: { at: string; body: Omit<ReceivedAlert, "afterSeconds"> }[];

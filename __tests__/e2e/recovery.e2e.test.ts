@@ -1,4 +1,7 @@
-/** After the loss of any part at its worst moment, all runs again by itself. One deploy makes a lost machine anew. */
+/**
+ * Tests that the platform recovers unaided from losing any component at the worst moment, and that one deploy recreates
+ * a lost machine.
+ */
 import { Duration } from "../../contracts/units";
 import { runCell, wasSilent } from "../../scripts/drill/recovery/cell";
 import { openRecovery } from "../../scripts/drill/recovery/lab";
@@ -7,9 +10,9 @@ import { Engine } from "../../scripts/systems/docker";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
 
-/** The lab is well before, the fault, and what the command waits for after it. */
+/** Timeout for one cell: the initial health check, the fault, and the wait for recovery. */
 const CELL_TAKES = Duration.minutes(13);
-/** Those that once left something away for good, or for minutes; the others take ten minutes more. */
+/** Faults that once left something down permanently or for minutes. The others would take ten more minutes. */
 const NEEDED_A_HAND = ["vault", "engine", "power"];
 const cells = quickCells().filter(({ fault }) => process.env.GVFX_E2E === "all" || NEEDED_A_HAND.includes(fault.id));
 const say = (line: string): void => void process.stderr.write(`  ${line}\n`);

@@ -1,4 +1,7 @@
-/** New versions under 200 requests a second through the gateway, where the machine carries them: a good one, and three kinds of bad ones. */
+/**
+ * Rollouts under 200 requests a second through the gateway, if the machine sustains that: one good version and three
+ * kinds of bad ones.
+ */
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
@@ -17,7 +20,7 @@ import { apiToken, askConsul, environment, eventually, lab, nomadJson, namespace
 
 const GATEWAY = "http://127.0.0.1:18787";
 const EXCHANGE = "http://127.0.0.1:18080";
-/** Of the requests, what must not be repeated. */
+/** Share of requests that are writes, which must not be repeated. */
 const WRITE_SHARE = 0.3;
 
 interface Rollout {
@@ -25,7 +28,7 @@ interface Rollout {
   /** How often the double saw an id more than once. */
   readonly replayed: number;
   readonly seconds: number;
-  /** What the apply said, when it failed. */
+  /** The apply's output, if it failed. */
   readonly failure: string | undefined;
 }
 
@@ -35,11 +38,11 @@ describeUnderLoad("a new version of the api, under load", () => {
   beforeAll(async () => {
     const { traffic } = kvPaths(namespace);
     expect((await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "nomad" })).status).toBe(200);
-    // Legacy's own double says "unknown": it is not of an image.
+    // Legacy's double reports "unknown", because it does not run from an image.
     await eventually(30, async () => expect(await versionOfDouble()).toMatch(/^(\d+|bad-\w+)$/));
   }, 60_000);
 
-  /** Deploys an image of the backend while requests come in, and five seconds more. */
+  /** Deploys a backend image under load, which continues for `settle` afterwards. */
   async function roll(image: string, settle: Duration = Duration.seconds(5)): Promise<Rollout> {
     await new LabRegistry(environment, lab, { ...lab.sources, backend: image }).distribute(() => undefined);
     await synthesizeLab();
@@ -96,7 +99,7 @@ describeUnderLoad("a new version of the api, under load", () => {
       expect({ failed: load.failed, replayed }).toEqual({ failed: 0, replayed: 0 });
       await eventually(60, async () => expect(await running(JOBS.api)).toHaveLength(2));
       expect(await versionOfDouble()).toBe(healthy);
-      // The job is back at what the platform's own definition no longer says: the next deploy of a good one must be taken.
+      // The reverted job now differs from its definition. The next deploy of a good version must still succeed.
       const again = await roll("gvfx-lab/backend:good");
       expect({ failure: again.failure, failed: again.load.failed }).toEqual({ failure: undefined, failed: 0 });
     },
@@ -108,7 +111,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     const { load, replayed } = await roll("gvfx-lab/backend:half", Duration.seconds(30));
     expect(replayed).toBe(0);
     expect(load.byMethod.POST.failed).toBeGreaterThan(0);
-    // A read that one copy fails is asked of another, up to three times.
+    // A read that fails on one replica is retried on another, up to three times.
     expect(load.byMethod.GET.failed / load.byMethod.GET.sent).toBeLessThan(
       load.byMethod.POST.failed / load.byMethod.POST.sent / 2,
     );
@@ -117,7 +120,8 @@ describeUnderLoad("a new version of the api, under load", () => {
   }, 360_000);
 
   test("a changed setting of the api is redeployed in under a minute", async () => {
-    // What an edit of one line in environments/lab.ts would make. What else a machine does only adds: the shortest of three counts.
+    // Simulates a one-line edit of environments/lab.ts. Other load only adds time, so the shortest of three runs
+    // counts.
     let seconds = Infinity;
     for (let attempt = 1; attempt <= 3 && seconds >= 60; attempt++) {
       const edited = parseEnvironment("lab", {

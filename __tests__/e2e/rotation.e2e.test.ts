@@ -30,14 +30,14 @@ import {
 import { underLoad, type Measured } from "./under-load";
 
 const NODES = [...environment.nodes.map(({ name }) => name), environment.witness.name];
-/** What no rotation may do. */
+/** No rotation may fail, lose or repeat a request, or run two workers. */
 const NOTHING_LOST = { failed: { GET: 0, POST: 0 }, lost: 0, repeated: 0, overlaps: 0 };
-/** An election, by the servers' own timings, on a busy machine. */
+/** Time allowed for an election, given the servers' timings and a busy machine. */
 const LEADERLESS_MS = 15_000;
-/** A worker that runs all the while writes every 100 ms; a busy machine may be a moment late. */
+/** Longest tolerated gap for an uninterrupted worker. It writes every 100 ms, but a busy machine may delay it. */
 const QUIET_MS = 5_000;
 
-/** Secrets that are rotated by themselves, below; every other one together. */
+/** Secrets that a separate test below rotates. All others are rotated together. */
 const DATA_PLANE = [
   "POSTGRES_PASSWORD",
   "CONVEX_DB_PASSWORD",
@@ -52,7 +52,7 @@ const DATA_PLANE = [
 const OTHERS = ROTATABLE.filter(({ field }) => ![...DATA_PLANE, "BINGX_API_KEY", "API_TOKEN"].includes(field));
 
 const gvfx = (...args: string[]) => run(process.execPath, ["scripts/gvfx.mjs", ...args], { env: GVFX_LAB });
-/** Serial and issuer of a node's certificate, and how many authorities it accepts. */
+/** Returns the serial and issuer of a node's certificate, and how many CAs the node trusts. */
 const certificateOf = async (node: string): Promise<string> =>
   (
     await inMachine(
@@ -69,7 +69,7 @@ const rotation = (): Rotation =>
   existsSync(environment.nomad.rotationFile)
     ? parseRotation(readFileSync(environment.nomad.rotationFile, "utf8"), environment.nomad.rotationFile)
     : FIRST_GENERATIONS;
-/** Gives the others by a file of KEY=value lines, as an operator has them. */
+/** Runs `gvfx secrets`, and passes `values` as KEY=value lines on standard input. */
 const gvfxSecrets = (
   args: readonly string[],
   values: Readonly<Record<string, string>>,
@@ -82,7 +82,10 @@ const gvfxSecrets = (
       .map(([field, value]) => `${field}=${value}\n`)
       .join(""),
   });
-/** Digits, which a setting of any kind takes; a token for Consul's snapshots is Consul's to make. */
+/**
+ * Returns values for the other secrets: digits, which suit a setting of any type. Consul itself must create the
+ * snapshot token.
+ */
 async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
   const made = await askConsul("/v1/acl/token", {
     method: "PUT",
@@ -102,7 +105,7 @@ const outputOf = (stack: string, name: string): string => String(stackOutputs(en
 
 function quiet({ longestGapMs, leaderlessMs, smallestQuorum, ...measured }: Measured): void {
   expect(measured).toMatchObject(NOTHING_LOST);
-  // A server that is back between two looks was not seen to be away.
+  // A server that restarts between two polls is never seen down.
   expect(smallestQuorum).toBeGreaterThanOrEqual(2);
   expect(longestGapMs).toBeLessThan(QUIET_MS);
   expect(leaderlessMs).toBeLessThan(LEADERLESS_MS);
@@ -116,10 +119,11 @@ describeUnderLoad("rotation, under load", () => {
       200,
     );
     await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
-    // What came before may have deployed app alone, whose image is the guardian's too: a rotation deploys nothing unseen, and is refused.
+    // Earlier tests may have deployed only app, whose image the guardian shares. A rotation refuses to deploy such
+    // pending changes.
     await synthesizeLab();
     for (const stack of LAB_STACKS) await terraform.apply(stack);
-    // A machine that was busy with what came before.
+    // Lets the machine settle after the earlier work.
     await new Promise((done) => setTimeout(done, 5_000));
   }, 240_000);
   afterAll(async () => {
@@ -128,7 +132,7 @@ describeUnderLoad("rotation, under load", () => {
 
   test("certificates near their end are renewed by an ordinary deploy, one server at a time", async () => {
     const before = await onEachNode(certificateOf);
-    // What time does: with the whole life as the time of renewal, every certificate is near its end.
+    // Simulates ageing: with a renewal period as long as the validity, every certificate is due.
     const near: Environment = {
       ...environment,
       nomad: { ...environment.nomad, certificateRenewal: environment.nomad.certificateValidity },
@@ -195,7 +199,7 @@ describeUnderLoad("rotation, under load", () => {
       });
     });
     expect(measured).toMatchObject({ ...NOTHING_LOST, smallestQuorum: 3 });
-    // The old worker's end, the lease, and the new one's first rows.
+    // The gap covers the old worker's stop, the lease handover and the new worker's first rows.
     expect(measured.longestGapMs).toBeLessThan(30_000);
   }, 300_000);
 
@@ -215,7 +219,7 @@ describeUnderLoad("rotation, under load", () => {
   }, 300_000);
 
   test("gvfx secrets init and rotate of every other secret, from a file: each reader is restarted, and has the new values", async () => {
-    // Those that the lab does without.
+    // Initializes the secrets that the lab normally omits.
     await gvfxSecrets(["init"], await valuesOfOthers(), [0, 1]);
     const values = await valuesOfOthers();
     const measured = await underLoad(`${OTHERS.length} other secrets`, () =>
@@ -249,7 +253,7 @@ describeUnderLoad("rotation, under load", () => {
     );
     expect(measured).toMatchObject({ overlaps: 0, repeated: 0, smallestQuorum: 3 });
     await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
-    // Opened with the key that Vault has: the run that the rotation made is in it.
+    // The repository opens with the key in Vault, and contains the backup that the rotation made.
     expect((await gvfxData(["backups"])).said).toMatch(/\d{4}-\d\d-\d\d/);
   }, 600_000);
 

@@ -24,7 +24,10 @@ export interface DataNodeLoss {
   readonly beforeResume?: () => Promise<void>;
 }
 
-/** server-1 stays down. @returns GVFX_ENV and Convex's address from then on */
+/**
+ * Kills the data node, and recovers by the runbook. server-1 stays down.
+ * @returns GVFX_ENV and Convex's address from then on
+ */
 export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNodeLoss = {}): Promise<{
   environment: string;
   convexUrl: string;
@@ -50,7 +53,7 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
   const outputs = new Map<string, string>();
   let began = Date.now();
   let recoverySeconds = Infinity;
-  /** For the test's own checks, which are no step of the runbook. */
+  /** Runs the test's own checks, which do not count towards the recovery time. */
   const untimed = async (work: () => Promise<unknown>) => {
     const start = Date.now();
     await work();
@@ -118,7 +121,7 @@ export async function claimKinds(): Promise<string[]> {
   return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
 }
 
-/** The page's Check. Nomad needs longest to notice the loss of its own leader. */
+/** Waits until the runbook's Check shows the node as lost. Nomad needs longest to notice the loss of its own leader. */
 async function awaitNodeMarkedLost(): Promise<void> {
   const operator = await restoreOperator(MOVED);
   const check = commandsIn(operator.section(DATA_NODE_PAGE, "Check"));

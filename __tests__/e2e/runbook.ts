@@ -39,7 +39,7 @@ export class Operator {
   readonly env: Environment;
   private variables: NodeJS.ProcessEnv;
 
-  /** @param selector what GVFX_ENV says */
+  /** @param selector value of GVFX_ENV */
   constructor(readonly selector: string) {
     this.env = loadEnvironment(selector);
     const inherited = Object.entries(process.env).filter(([name]) => !/^(NOMAD|CONSUL|VAULT)_/.test(name));

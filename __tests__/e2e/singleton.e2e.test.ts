@@ -1,4 +1,7 @@
-/** A smaller part of `gvfx drill singleton`, with the same runner and expectations: one worker, under every fault. */
+/**
+ * Runs a subset of `gvfx drill singleton`, with the same runner and expectations: only one worker runs under every
+ * fault.
+ */
 import { Duration } from "../../contracts/units";
 import { CASES } from "../../scripts/drill/cases";
 import { outcome } from "../../scripts/drill/drill";
@@ -9,7 +12,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
 
 const SMOKE = CASES.filter(({ smoke }) => smoke);
-/** Arranged, watched, broken, healed and well again, each with its bound. */
+/** Timeout for one case: the sum of the bounds for arranging, observing, the fault, healing and recovery. */
 const CASE_TAKES = Duration.minutes(8);
 
 const says = (line: string) => process.stderr.write(`${line}\n`);
@@ -24,7 +27,7 @@ describeUnless(labMissing(), "the worker is one", () => {
   }, 180_000);
   afterAll(async () => {
     await opened?.close();
-    // The worker is given back as it was deployed, by a hand-over of its own.
+    // The worker's deployed job is restored, which causes another handover.
     await eventually(120, async () => void (await gvfxLab("status")));
   }, 180_000);
 

@@ -1,4 +1,4 @@
-/** Last by name: the four stacks destroyed in the reverse order, and nothing left. */
+/** Runs last on the shared lab: destroys the four stacks in reverse order, and checks that nothing is left. */
 import { existsSync } from "node:fs";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";

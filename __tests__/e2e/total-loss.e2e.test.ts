@@ -109,7 +109,7 @@ describeUnless(labMissing(), "total loss", () => {
     const [restore, compare] = listSteps(laptopLost(operator.env, GVFX));
     await operator.act(restore, withKit("first"));
     expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
-    // Stands for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
+    // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
     for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
       cpSync(join(FOLDER, "first", file), file, { recursive: true });
     const diff = await operator.awaitChecks(compare.look, 120);
@@ -167,7 +167,7 @@ describeUnless(labMissing(), "total loss", () => {
     const kits = withKit("second", "third");
     let began = Date.now();
 
-    /** In the shell that the runbook has set up by then. */
+    /** Returns an operator in the shell that the runbook has set up by then. */
     async function openShell(): Promise<Operator> {
       await useClone("third");
       const operator = new Operator(REBUILT);
@@ -179,7 +179,7 @@ describeUnless(labMissing(), "total loss", () => {
       await useClone("third");
       const operator = new Operator(REBUILT);
       await operator.act(files, kits);
-      // Stands for the operator who prepares machines, Consul, Vault and a registry.
+      // Stands in for the operator who prepares machines, Consul, Vault and a registry.
       const registry = new LabRegistry(operator.env, lab, appSources(lab, undefined));
       const lock = registry.lock();
       await synthesizeLab(REBUILT);

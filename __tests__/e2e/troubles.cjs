@@ -1,10 +1,10 @@
 "use strict";
 const { spawnSync } = require("node:child_process");
 
-/** Enough to see what went before a failure. */
+/** Number of log lines to print: enough to show what preceded a failure. */
 const LINES = "60";
 
-/** The state of the lab, and what everything in it said that is not well. */
+/** Prints the lab's state, and the logs of everything unhealthy in it. */
 exports.printTroubles = (title) => {
   const gvfx = (...args) =>
     spawnSync(process.execPath, ["scripts/gvfx.mjs", "lab", ...args], {

@@ -1,2 +1,2 @@
-/** Prints the state of the lab, and the logs of what is not well in it. */
+/** Prints the lab's state, and the logs of everything unhealthy in it. */
 export function printTroubles(title: string): void;

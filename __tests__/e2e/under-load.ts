@@ -1,4 +1,4 @@
-/** What users, the servers' quorum and the worker go through while something is done to the cluster. */
+/** Measures the effect of a cluster operation on users, the servers' quorum and the worker. */
 import { gaps, overlaps } from "../../lab/doubles/backend/count";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
@@ -11,10 +11,10 @@ import { access, apiToken, environment, lab, runsSince } from "./lab-fixture";
 const API = "http://127.0.0.1:18787";
 const FRONTEND = "http://127.0.0.1:23000";
 const EXCHANGE = "http://127.0.0.1:18080";
-/** Of all requests; of the API's, three in ten must not be repeated. */
+/** Each service's share of all requests. Three in ten API requests are writes, which must not be repeated. */
 const SHARES = { api: 0.8, frontend: 0.2 } as const;
 const WRITE_SHARE = 0.3;
-/** Between two looks at the servers: a restart of an agent takes seconds. */
+/** Interval for polling the servers. An agent's restart takes seconds. */
 const LOOK_EVERY_MS = 500;
 /** Terraform rewrites a local state in place, so a reader may find it incomplete or empty. */
 const STATE_BEING_WRITTEN = /is not a Terraform state|^foundation is not deployed$/;
@@ -24,30 +24,33 @@ export interface Measured {
   readonly sent: number;
   /** Requests that failed, by method. */
   readonly failed: { readonly GET: number; readonly POST: number };
-  /** Writes that were acknowledged and are nowhere, and writes that came twice. */
+  /** Acknowledged writes that are missing. `repeated` counts writes that arrived twice. */
   readonly lost: number;
   readonly repeated: number;
   /** Fewest servers that answered at one moment, with or without a leader. Three voters need two. */
   readonly smallestQuorum: number;
   /** Longest time for which no server knew a leader: an election after the leader's restart. */
   readonly leaderlessMs: number;
-  /** Times at which two workers wrote. */
+  /** Number of periods in which two workers wrote. */
   readonly overlaps: number;
   /** Longest time without a row of any worker. */
   readonly longestGapMs: number;
 }
 
-/** What users went through. */
+/** Results of the simulated users' requests. */
 export interface Users {
   readonly api: LoadResult;
   readonly frontend: LoadResult;
-  /** Writes that were acknowledged and are nowhere. */
+  /** Acknowledged writes that are missing. */
   readonly lost: number;
-  /** Writes that came twice. */
+  /** Writes that arrived twice. */
   readonly repeated: number;
 }
 
-/** Two loads through the gateways, one on each node, 200 requests a second in all where the machine carries them. @returns how to end them, and see what became of them */
+/**
+ * Starts load through each node's gateway, 200 requests a second in total if the machine sustains that.
+ * @returns a function that stops the load and returns the results
+ */
 export async function startUsers(): Promise<{ readonly end: () => Promise<Users> }> {
   const stop = new AbortController();
   const rate = carriedRate();
@@ -67,7 +70,7 @@ export async function startUsers(): Promise<{ readonly end: () => Promise<Users>
       const { ids, forgotten, duplicates } = JSON.parse(
         (await request(`${EXCHANGE}/lab/echo?prefix=${ofApi.run}`)).text,
       ) as { ids: number; forgotten: number; duplicates: unknown[] };
-      // What the double no longer remembers would be counted as lost.
+      // Writes that the double has evicted would be counted as lost.
       expect(forgotten).toBe(0);
       return {
         api: ofApi,
@@ -79,7 +82,7 @@ export async function startUsers(): Promise<{ readonly end: () => Promise<Users>
   };
 }
 
-/** @param what for the line that tells the numbers */
+/** Runs `work` under load, and measures its effects. @param what label for the logged results */
 export async function underLoad(what: string, work: () => Promise<unknown>): Promise<Measured> {
   const [stop, since, began] = [new AbortController(), new Date(), Date.now()];
   const load = await startUsers();
@@ -121,7 +124,7 @@ async function watchServers(signal: AbortSignal): Promise<Pick<Measured, "smalle
   let led = Date.now();
   let caPem = access().nomad.caPem;
   while (!signal.aborted) {
-    // The authority of the moment: it may be what is rotated. A state that is being written this very moment is looked at the next time.
+    // Rereads the CA, which may be under rotation. If the state is being written, the next poll reads it.
     try {
       caPem = access().nomad.caPem;
     } catch (error) {
@@ -136,7 +139,7 @@ async function watchServers(signal: AbortSignal): Promise<Pick<Measured, "smalle
           ),
         ),
       ).then((good) => good.filter(Boolean).length);
-    // "stale": each answers for itself.
+    // With "stale", each server responds without forwarding to the leader.
     const [up, leading] = await Promise.all([ask("/v1/status/peers?stale"), ask("/v1/agent/health?type=server")]);
     smallestQuorum = Math.min(smallestQuorum, up);
     if (leading > 0) led = Date.now();

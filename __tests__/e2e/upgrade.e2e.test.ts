@@ -36,7 +36,7 @@ const FROM: Versions = {
 const NODES = [...environment.nodes.map(({ name }) => name), environment.witness.name];
 const image = (program: Program, version: string): string => `hashicorp/${program}:${version}`;
 
-/** Why there is nothing to upgrade from. */
+/** Returns why the older versions are unavailable; undefined when they are available. */
 function missing(): string | undefined {
   const no = loadMissing();
   if (no) return no;
@@ -56,9 +56,9 @@ describeUnless(
     const folder = mkdtempSync(join(tmpdir(), "upgrade-"));
     let archives: Readonly<Record<string, string>>;
 
-    /** The publisher's archive of a version, where the node looks for it first. @returns its SHA-256 */
+    /** Puts a version's release archive where the node checks first. @returns its SHA-256 */
     async function archived(program: Program, version: string): Promise<string> {
-      // It is never started: the command is for images that name none.
+      // The container is never started. The command is only for images that define none.
       const container = (await run("docker", ["create", image(program, version), "none"])).output.trim();
       const [binary, archive] = [join(folder, `${program}-${version}`), join(folder, `${program}_${version}.zip`)];
       try {
@@ -96,7 +96,7 @@ describeUnless(
       synthesize(at(versions), OUTPUT_FOLDER);
       await terraform.apply("foundation");
     };
-    /** What the agents themselves say that they are. */
+    /** Returns the versions that the agents report. */
     const running = (): Promise<string[]> =>
       Promise.all(
         NODES.map(async (node) =>

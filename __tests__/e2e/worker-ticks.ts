@@ -28,7 +28,7 @@ export async function enableLegacyTicks(): Promise<void> {
 export class WorkerTicks {
   readonly clock = new DrillClock();
   private readonly record = new TickRecord();
-  /** One for each node, so that a lost node does not block the other. */
+  /** One tick reader per node, so that a lost node does not block the other. */
   private readonly readers = labMachines(environment, lab)
     .filter(({ role }) => role === "node")
     .map((node) => ({

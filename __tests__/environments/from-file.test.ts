@@ -1,4 +1,4 @@
-/** An environment in a file of one's own: however it is written and wherever it lies, and beside others. */
+/** Loading an environment from an operator's own file: formats, locations, and conflicts with other environments. */
 import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,9 +7,9 @@ import { loadEnvironment, selectorOf } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { expectRefused } from "./refused";
 
-// Its name has an environment's name in it, which says nothing of whose the state below is.
+// The folder's name contains an environment's name, which must not count as owning the states inside it.
 const [root, folder] = [process.cwd(), realpathSync(mkdtempSync(join(tmpdir(), "gvfx-eu-")))];
-// Notes of what was used are written where one works.
+// Records of the environments used are written to the working folder.
 beforeEach(() => {
   mkdirSync(join(folder, "work"), { recursive: true });
   process.chdir(join(folder, "work"));
@@ -109,7 +109,7 @@ test.each<[string, Partial<EnvironmentInput>]>([
   const second = written("us.json", { ...us, ...taken });
   loadEnvironment(first);
   await refused(scene, second);
-  // Mended, or with the other gone, it is taken.
+  // The environment is accepted once it is fixed, or the other one is removed.
   written("us.json", us);
   expect(loadEnvironment(second).name).toBe("us");
   written("us.json", { ...us, ...taken });

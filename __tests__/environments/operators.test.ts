@@ -1,4 +1,4 @@
-/** production.ts and staging.ts as they are: the one test that an operator's edit of them can turn red. */
+/** Checks the actual production.ts and staging.ts. This is the only test that an operator's edit of them can break. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";

@@ -53,7 +53,7 @@ test("exit nodes are a tailnet's", () => {
   expect(() => parseEnvironment("planted", lab)).toThrow(/egress\.exitNodes/);
 });
 
-/** What `gvfx preview` says of them is in its transcript, in this order. */
+/** Invalid edits. The transcript of `gvfx preview` holds their errors in this order. */
 const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["an address outside the tailnet", { "nodes.0.tailnetAddress": "192.168.1.10" }],
   ["a third app node", { nodes: [...production.nodes, production.nodes[0]] }],

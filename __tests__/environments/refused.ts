@@ -3,7 +3,7 @@ import { previewCommand } from "../../scripts/deploy/preview/command";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 
-/** `gvfx preview` refuses an environment, and says what the scene has. */
+/** Asserts that `gvfx preview` refuses an environment with the output of the transcript's scene. */
 export async function expectRefused(
   scene: string,
   environment: () => Environment,

@@ -8,7 +8,10 @@ import { environment, staging } from "../jobs/worked-example";
 
 type Edits = Readonly<Record<string, string>>;
 
-/** For each inequality: values that break it by a little, and values that leave half a second, of which it needs one. */
+/**
+ * For each inequality: values that narrowly violate it, and values that leave half a second of the required one-second
+ * margin.
+ */
 const PLANTED: Readonly<Record<string, { readonly broken: Edits; readonly half?: Edits }>> = {
   "dead-after": { broken: { "lease.deadAfter": "8900ms" }, half: { "lease.deadAfter": "9500ms" } },
   "ttl-contract": {
@@ -20,7 +23,7 @@ const PLANTED: Readonly<Record<string, { readonly broken: Edits; readonly half?:
     half: { "lease.deadAfter": "17s", "lease.lockDelay": "18s" },
   },
   "lock-delay": { broken: { "lease.lockDelay": "9900ms" }, half: { "lease.lockDelay": "10500ms" } },
-  // Consul's own limits are exact: they need no room.
+  // Consul's own limits are exact, so they need no margin.
   "longest-lock-delay": { broken: { "lease.lockDelay": "60001ms" } },
   "least-ttl": { broken: { "lease.ttl": "9999ms" } },
   "terminate-first": { broken: { "lease.terminateAfter": "9100ms" }, half: { "lease.terminateAfter": "8500ms" } },

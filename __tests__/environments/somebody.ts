@@ -1,4 +1,4 @@
-/** The worked example as an operator fills it in: every value that stands for an operator's own is another one. */
+/** A CA certificate that replaces the example's placeholder. */
 const AUTHORITY = `-----BEGIN CERTIFICATE-----
 MIIBoDCCAUegAwIBAgIUQFQ38BWmZqAQ0mIqZR891HxS2WUwCgYIKoZIzj0EAwIw
 JjEkMCIGA1UEAwwbQ29uc3VsIEFnZW50IENBIG9mIHNvbWVib2R5MB4XDTI2MTIy
@@ -13,7 +13,10 @@ oeYCICFZrRJdtFKq+OT4g95UP1qo6d4dciCRLaFrJJRPn7Hl
 `;
 const KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJk2v1Qw8sT5uHf3nLe7oGj4iVr9bQxMBq5pC8mR1vX0 somebody";
 
-/** @param value an environment file's, or a part of it */
+/**
+ * Fills in the worked example as an operator would, replacing every placeholder.
+ * @param value an environment file's content, or part of it
+ */
 export function somebodys<T>(value: T): T {
   if (typeof value === "string") return text(value) as T;
   if (Array.isArray(value)) return value.map(somebodys) as T;

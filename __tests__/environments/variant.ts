@@ -2,7 +2,7 @@
 import { loadEnvironment } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 
-/** Commands are named for what was loaded last: that is the lab itself again. */
+/** Loads a variant, and then the lab again, because printed commands name the environment that was loaded last. */
 export function variantOfLab(name: string): Environment {
   const variant = loadEnvironment(name);
   loadEnvironment("lab");

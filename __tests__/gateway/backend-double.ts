@@ -1,4 +1,4 @@
-/** A double of an app service that breaks as its path says, and counts what reaches it. */
+/** A double of an app service. It fails in the way that the request path specifies, and records the requests. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 
@@ -8,11 +8,11 @@ export type WayToBreak = (typeof WAYS_TO_BREAK)[number];
 export class BackendDouble {
   /** Requests that arrived, as "METHOD /path"; health checks are left out. */
   readonly received: string[] = [];
-  /** Connections that are open and carried a request that was no health check. */
+  /** Open connections that carried a request other than a health check. */
   readonly connections = new Set<Socket>();
   /** Responses to paths below /held/, which the test ends. */
   readonly held: ServerResponse[] = [];
-  /** What its health check is answered with. */
+  /** Status code of its health check. */
   health = 200;
   private readonly sockets = new Set<Socket>();
   private constructor(private readonly server: Server) {}
@@ -58,7 +58,7 @@ export class BackendDouble {
   }
 
   private answer(path: string, socket: Socket, response: ServerResponse): void {
-    // As the app does by default.
+    // The app's default CORS header.
     response.setHeader("access-control-allow-origin", "*");
     if (path.startsWith("/held/")) return void this.held.push(response);
     switch (path) {

@@ -2,7 +2,7 @@ import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
 import { describeWithHaproxy, LiveGateway, text, until } from "./live-gateway";
 
-/** Calls without pause until told to stop; counts those that were answered, and those that did not get 200. */
+/** Sends requests continuously until stopped. Counts the responses, and those other than 200. */
 function traffic(url: string): { count: { sent: number; failed: number }; stop: () => Promise<void> } {
   const count = { sent: 0, failed: 0 };
   let on = true;
@@ -50,14 +50,14 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     const [leaving, staying] = backends;
     dns.services.set("_gvfx-api-alloc", [staying.port, replacement.port]);
     await until(() => replacement.received.length > 0, "the replacement is used");
-    // It has left when thirty calls in a row went elsewhere.
+    // The allocation counts as removed once thirty consecutive calls went elsewhere.
     let [its, others] = [leaving.received.length, staying.received.length + replacement.received.length];
     await until(() => {
       const elsewhere = staying.received.length + replacement.received.length;
       if (leaving.received.length > its) [its, others] = [leaving.received.length, elsewhere];
       return elsewhere - others >= 30;
     }, "the one that left gets nothing");
-    // The shutdown delay is over: it stops for good.
+    // The shutdown delay is over, so the allocation stops.
     await leaving.stop();
     const so = count.sent;
     await until(() => count.sent > so + 30, "thirty more calls");
@@ -72,9 +72,9 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
   test("after more replacements than there are slots, every copy still has a check and gets calls", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port });
     await gateway.serves();
-    // Until the gateway serves, it sends callers to copies that have passed no check yet.
+    // Until the gateway is ready, it routes to replicas that have not passed a check yet.
     const began = gateway.log.length;
-    // Six slots: two copies twice, and two.
+    // Eight replacements exceed the six slots (twice the two replicas, plus two).
     for (let n = 0; n < 8; n++) {
       const [leaving, staying] = backends;
       const replacement = await BackendDouble.start();
@@ -113,7 +113,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
   });
 
   test("Consul falls silent: no call fails; with HAProxy's way of forgetting they would", async () => {
-    // Gives up on a question sooner, so the silence is several questions long.
+    // A shorter DNS timeout, so that the outage spans several queries.
     const soon = ["timeout retry 1s", "timeout retry 100ms"] as const;
     const [gateway, forgetful] = await Promise.all([
       LiveGateway.start({ dnsPort: dns.port, changes: [soon] }),

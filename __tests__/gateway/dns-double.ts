@@ -1,4 +1,7 @@
-/** A double of Consul's DNS: answers SRV for the names it is told, with the addresses as additional records, as Consul does. */
+/**
+ * A double of Consul's DNS. It answers SRV queries for the configured names, with the addresses as additional records,
+ * as Consul does.
+ */
 import { createSocket, type Socket } from "node:dgram";
 import type { AddressInfo } from "node:net";
 
@@ -9,7 +12,7 @@ const NAME_ERROR = 3;
 export class DnsDouble {
   /** Ports on 127.0.0.1 by the first label of the name, for example `_gvfx-api-alloc`. */
   readonly services = new Map<string, readonly number[]>();
-  /** Takes questions and says nothing. */
+  /** Receives queries without responding. */
   silent = false;
   unanswered = 0;
   private constructor(private readonly socket: Socket) {}

@@ -20,9 +20,9 @@ export interface GatewayOptions {
   readonly legacyPort?: number;
   readonly traffic?: "legacy" | "nomad";
   readonly sections?: "closed" | "open";
-  /** The script looks for the admin socket where none is, and gives up after two looks. @default false */
+  /** Gives the script a wrong admin socket path, so that it gives up after two attempts. @default false */
   readonly adminUnreachable?: boolean;
-  /** Changes of the configuration, each of which must find its text. */
+  /** Text replacements in the configuration. Each must match. */
   readonly changes?: readonly (readonly [string, string])[];
 }
 
@@ -110,7 +110,7 @@ export class LiveGateway {
   async stop(): Promise<void> {
     this.child.kill("SIGTERM");
     await this.ended;
-    // A last `sleep` of the script still holds them.
+    // The script's last `sleep` still holds the pipes open.
     this.child.stdout?.destroy();
     this.child.stderr?.destroy();
     rmSync(this.folder, { recursive: true });

@@ -18,7 +18,7 @@ function call(url: string, method: string, keep = false): Promise<number> {
       },
     );
     sent.on("error", reject);
-    // Small, as an order is: what does not fit into HAProxy's buffer (16 KiB) could not be repeated in any case.
+    // The body is small, like an order: a request that exceeds HAProxy's buffer (16 KiB) could never be replayed.
     sent.end(method === "GET" ? undefined : "an order");
   });
 }
@@ -28,7 +28,7 @@ describeWithHaproxy("the real HAProxy", () => {
   let backends: BackendDouble[];
   let gateway: LiveGateway;
   let planted: LiveGateway;
-  /** With the real timeout: fifty calls at once may take this process longer than the short one. */
+  /** A gateway with the real timeout: fifty concurrent calls may take this process longer than the short one. */
   let patient: LiveGateway;
 
   beforeAll(async () => {
@@ -107,7 +107,7 @@ describeWithHaproxy("the real HAProxy", () => {
     expect(statuses).toEqual(statuses.map(() => 200));
     const received = backends.slice(1).flatMap((b) => b.received);
     expect(received).toHaveLength(statuses.length);
-    // Proof that the refusing one was among those tried: HAProxy's log marks a call that was sent on with +.
+    // Proves that the refusing backend was tried: HAProxy's log marks a redispatched call with +.
     await until(() => /\/\+1 \d+\/\d+ /.test(patient.log), "a retry in the log");
     backends[0] = await BackendDouble.start(port);
   });

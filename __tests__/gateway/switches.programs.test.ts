@@ -25,7 +25,7 @@ test.each([
   expect([!new RegExp(pattern).test(value), parseRecord(value)?.state === "halted"]).toEqual([halts, halts]);
 });
 
-/** GET by path as it is written: `fetch` would resolve dots and slashes first. */
+/** Sends a GET with the path as written, and returns the status. `fetch` would normalize dots and slashes. */
 function status(base: string, path: string): Promise<number> {
   return new Promise((resolve, reject) => {
     const { hostname, port } = new URL(base);
@@ -43,7 +43,7 @@ describeWithHaproxy("the gateway as it runs", () => {
   let legacy: BackendDouble;
   let gateways: { closed: LiveGateway; switched: LiveGateway; drained: LiveGateway; deaf: LiveGateway };
 
-  // Together, since each takes most of a second to start.
+  // The gateways start in parallel, since each takes most of a second.
   beforeAll(async () => {
     [dns, nomad, legacy] = await Promise.all([DnsDouble.start(), BackendDouble.start(), BackendDouble.start()]);
     for (const service of ["_gvfx-api-alloc", "_gvfx-frontend-alloc"]) dns.services.set(service, [nomad.port]);
@@ -147,7 +147,7 @@ describeWithHaproxy("the gateway as it runs", () => {
         "the change is made good",
       ),
     ).toBeLessThan(SWITCH_SKEW.milliseconds);
-    // It cannot carry a second command.
+    // A value cannot inject a second command.
     gateway.writeSwitches("legacy;shutdown sessions server api_legacy/legacy", "open");
     await until(() => gateway.log.includes("is not one word"), "the refusal is said");
     expect(await text(`${gateway.api}/answer`)).toBe(`from ${nomad.port}`);

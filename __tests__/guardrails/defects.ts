@@ -1,4 +1,7 @@
-/** For each rule of jobs the defects that it must find: a job of the platform with some values replaced. docs/reference/guardrails.md counts them. */
+/**
+ * The defects that each job rule must detect, each a platform job with some values replaced.
+ * docs/reference/guardrails.md counts them.
+ */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import type { leaseSettings } from "../../constructs/jobs/worker-lease";
 import type { ReadJob } from "../../constructs/guardrails/rule";
@@ -6,7 +9,7 @@ import { renderJob } from "../../constructs/nomad/render";
 import type { JobKey } from "../../contracts/services";
 import { environment, pinned } from "../jobs/worked-example";
 
-/** Values by path ("TaskGroups.0.Count"); undefined takes the field away. */
+/** Values by path ("TaskGroups.0.Count"); undefined removes the field. */
 export type Edits = Readonly<Record<string, unknown>>;
 
 export function rendered(key: JobKey): ReadJob {
@@ -35,7 +38,7 @@ const TEMPLATE = `${TASK}.Templates.0.EmbeddedTmpl`;
 const WORKER_PROGRAM = ["run", "src/jobs/worker.ts"];
 const SECOND_TASK = rendered("worker").TaskGroups![0].Tasks![0];
 
-/** What a nightly job looks like: nothing that a deployment or a caller needs. */
+/** Edits that turn a job into a nightly batch job, without anything that deployments or callers need. */
 export const BATCH: Edits = {
   Type: "batch",
   Periodic: { Enabled: true, Spec: "0 3 * * *", SpecType: "cron", ProhibitOverlap: true, TimeZone: "UTC" },
@@ -48,7 +51,7 @@ export const BATCH: Edits = {
 const LEASE_TEMPLATES = SECOND_TASK.Templates!.filter(({ DestPath }) => DestPath?.includes("worker-lease."));
 const settings = JSON.parse(LEASE_TEMPLATES[1].EmbeddedTmpl!) as ReturnType<typeof leaseSettings>;
 
-/** The worker's lease with another program, or with other settings. */
+/** Returns edits that give the worker's lease another program or other settings. */
 export function lease(to: {
   readonly program?: string;
   readonly settings?: (given: typeof settings) => unknown;
@@ -66,7 +69,7 @@ export function lease(to: {
   };
 }
 
-/** A template of environment variables in the place of the first one. */
+/** Returns edits that replace the first template with one of environment variables. */
 const env = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: true });
 const script = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: false });
 const fromVault = (text: string): string => `{{ with secret "gvfx/data/app/api-token" }}\n${text}\n{{ end }}\n`;

@@ -36,7 +36,7 @@ function synth(build: (stack: TerraformStack) => void, { pairsOverridden = false
   }
 }
 
-/** A resource as any construct may make it: without a class that the guardrails could know. */
+/** Declares a raw resource, as any construct could, without a class that the guardrails recognize. */
 const bare =
   (type: string, path: readonly string[] = ["some", "thing"]) =>
   (stack: TerraformStack): void => {

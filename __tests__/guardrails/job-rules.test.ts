@@ -10,7 +10,7 @@ test.each(JOB_KEYS)("%s keeps every rule", (key) => {
 
 test("a nightly batch job keeps every rule without services, update and reschedule policies", () => {
   expect(jobViolations({ ...planted("rlService", BATCH), ID: "gvfx-backup" })).toEqual(
-    // It has taken the rl-service's place, not its variables.
+    // The renamed job still reads the rl-service's variables, which are not its own.
     jobViolations({ ...rendered("rlService"), ID: "gvfx-backup" }),
   );
   expect(jobViolations(planted("rlService", BATCH))).toEqual([]);

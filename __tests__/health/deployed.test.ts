@@ -1,4 +1,4 @@
-/** The first deploy's health check: what passes it, from what was seen. */
+/** Which observations pass the first deploy's health check. */
 import { findDeployProblems } from "../../scripts/health/deployed";
 import type { PlatformSeen } from "../../scripts/health/status/report";
 import { commandHints } from "../../scripts/systems/connect";

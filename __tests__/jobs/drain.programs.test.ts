@@ -10,7 +10,8 @@ const linux = existsSync("/proc/net/tcp");
 const folder = mkdtempSync(join(tmpdir(), "gvfx-drain-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 writeFileSync(join(folder, "drain.sh"), DRAIN_SCRIPT);
-// Answers after the milliseconds that the path names; closes the connection after each answer, as the gateway makes it.
+// The server responds after the milliseconds given in the path, and then closes the connection, as it does behind the
+// gateway.
 writeFileSync(
   join(folder, "server.js"),
   `require("node:http").createServer((q, r) => setTimeout(() => { r.setHeader("connection", "close"); r.end("done"); }, Number(q.url.slice(1)))).listen(Number(process.argv[2]), "127.0.0.1");`,

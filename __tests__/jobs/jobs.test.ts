@@ -151,7 +151,7 @@ describe("the data plane", () => {
   describe("an empty volume", () => {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-volume-"));
     afterAll(() => rmSync(folder, { recursive: true }));
-    // The official entrypoint is replaced by one that says that it was reached.
+    // Replaces the official entrypoint with one that prints "reached".
     writeFileSync(join(folder, "docker-entrypoint.sh"), "#!/bin/sh\necho reached\n", { mode: 0o755 });
     // A double of a server that answers at once: without one, the script would try for a minute to set the password.
     writeFileSync(join(folder, "psql"), "#!/bin/sh\nexit 0\n", { mode: 0o755 });
@@ -245,7 +245,7 @@ test("property: for any replicas and resources, only the replicated jobs have mo
       });
       for (const key of JOB_KEYS) {
         const { Count } = renderJob(JOB_BUILDERS[key](other, pinned)).TaskGroups[0];
-        // Undefined: one on each node.
+        // An undefined count means one allocation on each node.
         expect(Count).toBe(
           ["api", "frontend", "rlService"].includes(key)
             ? replicas

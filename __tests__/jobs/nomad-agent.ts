@@ -67,7 +67,7 @@ client {
     await eventually("the keyring", () => this.call("PUT", "var/ready", { Items: { ready: "yes" } }));
   }
 
-  /** A dev agent stops its tasks when it is interrupted. */
+  /** Stops the agent with an interrupt, on which a dev agent also stops its tasks. */
   async stop(): Promise<void> {
     if (this.process?.exitCode === null && this.process.kill("SIGINT")) await once(this.process, "exit");
     rmSync(this.folder, { recursive: true, force: true });
@@ -81,7 +81,7 @@ client {
     });
   }
 
-  /** With the management token. */
+  /** Calls Nomad's API with the management token. */
   async call<T>(method: string, path: string, body?: unknown): Promise<T> {
     const response = await this.request(method, path, this.token, body);
     const text = await response.text();

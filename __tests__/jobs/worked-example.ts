@@ -1,4 +1,4 @@
-/** The worked example as the platform's code takes it, and image locks, for tests. */
+/** Test fixtures: the parsed worked example, and image locks. */
 import { IMAGE_ROLES, type ImageLock } from "../../contracts/images";
 import { production, staging as stagingInput } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
@@ -7,7 +7,7 @@ import { colocated } from "../environments/colocated";
 export const environment = parseEnvironment("production", production);
 export const staging = parseEnvironment("staging", stagingInput);
 
-/** With every job that an environment may ask for. */
+/** The worked example with every optional job enabled. */
 export const everything = parseEnvironment("production", {
   ...production,
   legacy: { ...production.legacy, retired: true },

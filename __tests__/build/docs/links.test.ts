@@ -1,4 +1,4 @@
-/** Every link of every page, and every heading that a message refers to. */
+/** Checks every link of every page, and every heading that a message refers to. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
@@ -18,7 +18,7 @@ const pages = files.filter((file) => file.endsWith(".md"));
 
 const headingsOf = (page: string): string[] =>
   [...read(page).matchAll(/^#+ (.+)$/gm)].map(([, heading]) => heading.replace(/`/g, ""));
-/** As GitHub makes it. */
+/** Returns the anchor that GitHub generates for a heading. */
 const anchor = (heading: string): string =>
   heading
     .toLowerCase()

@@ -1,4 +1,4 @@
-/** The runbooks name commands that there are, and files that there are. */
+/** Tests that the runbooks refer only to existing commands and files. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
@@ -10,7 +10,7 @@ import { renderIncidentRunbooks, RUNBOOKS } from "../../../scripts/build/runbook
 const pages = [...renderMigrationRunbooks(production), ...renderIncidentRunbooks(production)];
 const program = createProgram(() => production);
 
-/** What of a typed command commander knows: subcommands down to the one, and its options. */
+/** Returns the first subcommand or option of a command line that commander does not know, if any. */
 function unknownPart(words: readonly string[]): string | undefined {
   let command: Command = program;
   for (const word of words) {

@@ -1,4 +1,4 @@
-/** What a reviewer reads of twenty-odd changes that people make: each as a golden comment, and what must be red in it. */
+/** Golden review comments for twenty-odd typical changes, and the parts of each that must be flagged red. */
 import type { ImageLock } from "../../../contracts/images";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
@@ -23,9 +23,9 @@ type Stacks = Record<StackId, TerraformJson>;
 interface Change {
   readonly edit?: (input: EnvironmentInput) => EnvironmentInput;
   readonly images?: (lock: ImageLock) => ImageLock;
-  /** Of the synthesized text: a change of the code. */
+  /** A replacement in the synthesized text, which simulates a code change. */
   readonly plant?: readonly [from: string | RegExp, to: string];
-  /** What would lose something, of which the comment's top tells. @default nothing */
+  /** Destructive changes that the top of the comment must list. @default none */
   readonly red?: readonly string[];
 }
 

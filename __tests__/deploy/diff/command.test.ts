@@ -21,7 +21,7 @@ const made = {
   ),
 };
 
-/** A change of a secret that a careless provider does not call one in every place. */
+/** A change to a secret that the provider fails to mark sensitive everywhere. */
 const change = (
   type: string,
   name: string,
@@ -77,7 +77,7 @@ async function gvfxDiff(
   return { written: written.join("\n"), complained: complained.join("\n"), status, asked };
 }
 
-/** @returns the stacks that were planned, by a run that said what the scene has */
+/** Runs a diff and compares its output with the transcript's scene. @returns the stacks that were planned */
 async function diffs(scene: string, ...run: Parameters<typeof gvfxDiff>): Promise<readonly string[]> {
   const { asked, ...said } = await gvfxDiff(...run);
   expectTranscript("diff", run[0], said, [[folder, "‹folder›"]], scene);
@@ -251,7 +251,7 @@ describe("--from reads plans that another program made", () => {
     await diffs("a given plan", ["data-plane", "app", "--from", folder]);
   });
 
-  // As `>` of Windows PowerShell saves it, and what other programs make of that.
+  // Encodings that `>` in Windows PowerShell writes, and that other programs convert those to.
   test.each([
     ["UTF-16 with its mark", "\ufeff", "utf16le"],
     ["UTF-16 without", "", "utf16le"],

@@ -1,4 +1,4 @@
-/** For any diff, the comment stays whole Markdown and within what GitHub takes. */
+/** For any diff, the comment is well-formed Markdown within GitHub's size limit. */
 import { commentMarker, diffComment, type Diff, type StackOutcome } from "../../../scripts/deploy/diff/report";
 import fc from "../../properties";
 
@@ -24,7 +24,7 @@ const planned = (
 const comment = (...stacks: StackOutcome[]): string =>
   diffComment({ environment: "test", stacks, guardrails: { held: 1 } });
 
-/** Lines that are no part of a fence; throws where one is not closed. */
+/** Returns the lines outside code fences. Throws if a fence is not closed. */
 function outsideFences(text: string): string[] {
   let fence: string | undefined;
   const outside = text.split("\n").filter((line) => {
@@ -123,11 +123,11 @@ test("every diff gives a whole comment within GitHub's limit", () => {
       const diff: Diff = { environment: "test", stacks, guardrails: broken === undefined ? { held: 1 } : { broken } };
       const text = diffComment(diff);
       expect(length(text)).toBeLessThanOrEqual(MOST);
-      // Half of a character.
+      // No lone surrogate, which truncation could leave.
       expect(text).not.toMatch(/\p{Cs}/u);
       const outside = outsideFences(text);
       expect(outside[0]).toBe(commentMarker("test"));
-      // No other HTML comment, no line that the text made up itself above the last one, and the table with all its rows.
+      // No further HTML comment, no line injected by the text above the last one, and no table row missing.
       for (const line of outside.slice(1, -2))
         expect(line).toMatch(/^($|## |### |> |>$|\| |\|---\|---\|$|- | {2}- |… and \d+ )/);
       expect(outside.slice(1).join("\n")).not.toMatch(/(?<!\\)</);

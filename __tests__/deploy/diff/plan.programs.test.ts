@@ -1,9 +1,12 @@
-/** The plans that the tests read are what Terraform says, and gvfx counts as a change what Terraform does. */
+/**
+ * Tests that the plan fixtures match the real Terraform's output, and that gvfx and Terraform agree on what is a
+ * change.
+ */
 import { writeFileSync } from "node:fs";
 import { describeUnless, hasTerraform, TerraformFolder } from "../../systems/terraform/terraform";
 import { fixtureOf, planOf, PLANS } from "./terraform-plans";
 
-/** What gvfx reads, with what differs from run to run made the same. */
+/** The plan fields that gvfx reads. Values that vary between runs are normalized. */
 const READ = ["format_version", "resource_changes", "output_changes", "checks", "complete", "applyable", "errored"];
 const IDS = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
@@ -21,7 +24,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "a plan of the real Te
         unknown
       >;
       const read = Object.fromEntries(READ.flatMap((key) => (key in said ? [[key, said[key]]] : [])));
-      // As a snapshot of jest: one that is not there is written.
+      // A missing fixture is written, like a jest snapshot.
       if (planOf(name) === undefined) writeFileSync(fixtureOf(name), `${JSON.stringify(read, null, 1)}\n`);
       expect(read).toEqual(planOf(name));
     } finally {

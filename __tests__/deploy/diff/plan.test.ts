@@ -1,11 +1,11 @@
-/** What is told of a plan: of the real Terraform's, and of what it takes a provider to plan. */
+/** How plans are described: real Terraform plans, and constructed ones that would need a provider. */
 import { planned } from "../../../scripts/deploy/diff/planned";
 import { diffComment, diffText, exitCodeOf, type Diff } from "../../../scripts/deploy/diff/report";
 import type { StackId } from "../../../scripts/systems/terraform/terraform";
 import { expectTranscript } from "../../command/transcript";
 import { planOf, PLANS } from "./terraform-plans";
 
-/** By what stands in a stack's place. */
+/** Plans, each with a name that serves as its stack id. */
 type Plans = readonly (readonly [string, unknown])[];
 
 const diffOf = async (plans: Plans): Promise<Diff> => ({
@@ -21,7 +21,7 @@ async function told(plan: unknown): Promise<{ readonly status: number; readonly 
   return { status: exitCodeOf(diff), text: diffText(diff) + diffComment(diff) + JSON.stringify(diff) };
 }
 
-/** What is said of each, as if all were stacks of one diff. */
+/** Compares the description of the plans, as stacks of one diff, with the transcript's scene. */
 async function expectTold(scene: string, plans: Plans): Promise<void> {
   const diff = await diffOf(plans);
   expectTranscript("diff", [], { written: diffText(diff), status: exitCodeOf(diff) }, [], scene);

@@ -1,23 +1,23 @@
 /**
- * A double of `terraform plan` for golden tests: what a deploy of one synthesized stack over another would do, in the
- * form of `terraform show -json`. Arguments stand for themselves; references are not resolved.
+ * A double of `terraform plan` for golden tests. It compares two synthesized stacks, and returns the changes in the
+ * format of `terraform show -json`. Arguments are compared literally; references are not resolved.
  */
 import { unescapeTemplates } from "../../../constructs/nomad/job";
 import type { TerraformJson } from "../../stacks/synthesized";
 
-/** Arguments that their providers cannot change in place, of the resources that the tests change. */
+/** Arguments that force a replacement, for the resource types that the tests change. */
 const FORCE_NEW: Readonly<Record<string, readonly string[]>> = {
   vultr_instance: ["region", "os_id", "user_data"],
   nomad_variable: ["path", "namespace"],
   nomad_namespace: ["name"],
   vault_mount: ["path"],
 };
-/** Arguments that their providers call sensitive. */
+/** Arguments that their providers mark sensitive. */
 const SENSITIVE: Readonly<Record<string, readonly string[]>> = {
   nomad_variable: ["items"],
   vultr_instance: ["user_data"],
 };
-/** What is Terraform's own, and no argument of a resource. */
+/** Terraform's meta-arguments and comments, which are not resource arguments. */
 const META = ["//", "lifecycle", "depends_on", "provisioner", "connection", "provider"];
 
 /** `terraform show -json` of a plan; undefined when nothing changes. */
@@ -70,7 +70,10 @@ function resourcesOf({ resource = {} }: TerraformJson): Map<string, Record<strin
   );
 }
 
-/** A job that is given another id or namespace is another job: its provider replaces it. */
+/**
+ * Returns the changed arguments that force a replacement. The provider also replaces a job whose id or namespace
+ * changes.
+ */
 function forced(type: string, before: Record<string, unknown>, after: Record<string, unknown>): string[] {
   if (type === "nomad_job") {
     const [was, is] = [before, after].map(

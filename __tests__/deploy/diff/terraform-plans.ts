@@ -1,13 +1,13 @@
-/** Plans of the real Terraform, of resources that need no provider: as a fixture each, and how Terraform is asked for it. */
+/** Real Terraform plans of resources that need no provider: each one's fixture, and how to produce it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface PlanCase {
   readonly deployed: object;
   readonly changed: object;
-  /** Of `terraform plan`. @default none */
+  /** Arguments of `terraform plan`. @default none */
   readonly args?: readonly string[];
-  /** Of `terraform plan -detailed-exitcode`, and of `gvfx diff`. */
+  /** Exit status of both `terraform plan -detailed-exitcode` and `gvfx diff`. */
   readonly status: 0 | 1 | 2;
 }
 

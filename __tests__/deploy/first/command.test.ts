@@ -34,7 +34,7 @@ let env: Environment;
 let stored: Map<string, StoredSecret>;
 let applied: Set<string>;
 let tainted: string[];
-/** What changed, in order. */
+/** The changes made, in order. */
 let events: string[];
 let failAt: string | undefined;
 

@@ -33,7 +33,7 @@ export class DataNodeDouble implements VolumeSystems {
     return STATEFUL_JOBS.filter((job) => existsSync(join(this.root, job, FIRST_BOOT_PERMIT)));
   }
 
-  /** Leaves what a job's first start leaves. */
+  /** Creates the files that each job's first start would leave. */
   boot(...jobs: readonly string[]): void {
     for (const job of jobs) {
       const folder = join(this.root, job, job === "gvfx-postgres" ? "pgdata" : ".minio.sys");

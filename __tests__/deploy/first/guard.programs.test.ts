@@ -13,7 +13,7 @@ interface Server {
   readonly job: JobSpec;
   /** Succeeds once the server accepts its administrator. */
   readonly ready: string;
-  /** Leaves what a first boot leaves when it is killed. */
+  /** Command that creates the state left by a killed first boot. */
   readonly interrupt: string;
 }
 

@@ -103,7 +103,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     ]);
   });
 
-  // Terraform asks every few seconds how far a run is.
+  // Terraform polls a run's status every few seconds.
   test("an agent plans and deploys; behind a run that waits to be confirmed that is said, and it goes on when that one is discarded", async () => {
     await start(true);
     synthesize(env, "one");

@@ -1,4 +1,7 @@
-/** Any host of HCP Terraform or Terraform Enterprise, by its name alone, and the variable that has Terraform's token for it. */
+/**
+ * Hostnames of HCP Terraform or Terraform Enterprise, and the environment variable that holds Terraform's token for
+ * each.
+ */
 import { backendSchema } from "../../../environments/schema/operations";
 import { hostTokenVariable, terraformToken } from "../../../scripts/systems/terraform/token";
 

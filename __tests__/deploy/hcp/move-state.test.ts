@@ -1,4 +1,4 @@
-/** `gvfx hcp move-state` against a double of the API, and what is refused until it was done. */
+/** `gvfx hcp move-state` against a double of the API, and the refusals that apply until the states are moved. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -22,12 +22,12 @@ class World {
   readonly remote = new Map<string, string>();
   readonly calls: string[] = [];
   readonly pauses: number[] = [];
-  /** What a push says instead of working, one after the other. */
+  /** Errors with which the next pushes fail, in order. */
   readonly broken: string[] = [];
-  /** What the registry keeps of a push instead. */
+  /** Digest that the registry stores instead of the pushed one. */
   keeps: string | undefined;
 
-  /** Platform of the engine's images, and what registries have of an image. */
+  /** Platform of the engine's images. `platforms` lists those in the registries. */
   platform = "linux/amd64";
   platforms = new Map([
     ["linux/arm64", digestOf(6)],
@@ -67,7 +67,7 @@ class World {
     },
   };
 
-  /** Whether registries answer. */
+  /** Whether the registries are reachable. */
   reached = true;
 
   registry = (_env: unknown, host: string) => ({
@@ -128,7 +128,7 @@ test("built, pushed and pinned: the three images under the commit, each digest i
   expectSaid("push", args, await images(["push", ...args]));
   expect(lock().backend).toEqual({ digest: world.local.get(`${BACKEND}:${COMMIT}`)!.digest, source: COMMIT });
   expect([lock().frontend.source, lock().rlService.source, lock().postgres.digest]).toEqual([COMMIT, COMMIT, null]);
-  // Again: nothing is sent, and nothing changes.
+  // A second run pushes nothing and changes nothing.
   const sent = () => world.calls.filter((call) => call.startsWith("push")).length;
   expect(sent()).toBe(3);
   await pushes("there already");
@@ -219,7 +219,7 @@ test("an arm64-only image is neither pushed, mirrored nor pinned for amd64 nodes
   ])
     expectSaid(name, args, await images([name, ...args]), "another platform");
   expect(world.calls.filter((call) => call.startsWith("push"))).toEqual([]);
-  // An engine that does not name the platform: the registry does.
+  // When the engine reports no platform, the registry's is used.
   world.platform = "/";
   await images(["push", "--source", "/app"]);
   expect(() => lock()).toThrow(/ENOENT/);

@@ -13,7 +13,7 @@ interface Instruction {
   readonly rest: string;
 }
 
-/** Instructions of a Dockerfile, with lines that go on joined and comments left out. */
+/** Parses a Dockerfile's instructions, joining continuation lines and dropping comments. */
 function instructions(text: string): Instruction[] {
   const joined = text
     .split("\n")
@@ -26,7 +26,7 @@ function instructions(text: string): Instruction[] {
     .map((line) => ({ name: line.split(" ")[0], rest: line.slice(line.indexOf(" ") + 1).trim() }));
 }
 
-/** What is wrong with a Dockerfile of the platform. */
+/** Returns a Dockerfile's violations of the platform's rules. */
 function faults(text: string): string[] {
   const all = instructions(text);
   const last = all.map((i) => i.name).lastIndexOf("FROM");
@@ -80,7 +80,7 @@ function faults(text: string): string[] {
   ];
 }
 
-/** Whether the last thing that a stage does is to give its files one date. */
+/** Whether a stage ends by giving all its files the same modification time. */
 function datesAreSet(all: readonly Instruction[], stage: string): boolean {
   const from = all.findIndex((i) => i.name === "FROM" && i.rest.endsWith(` AS ${stage}`));
   const next = all.findIndex((i, index) => index > from && i.name === "FROM");

@@ -1,4 +1,4 @@
-/** Images pushed by a real engine to a real registry, and what that then says. */
+/** Pushes images with a real Docker engine to a real registry, and checks the registry's responses. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,7 +42,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
   });
 
   const lock = () => (JSON.parse(readFileSync(join(folder, "lock.json"), "utf8")) as ImageLock).backend;
-  /** @param content makes the image another one */
+  /** Runs `gvfx images` for a tag. @param content a different value yields a different image */
   async function images(args: readonly string[], tag: string, content = tag): Promise<string> {
     const lines: string[] = [];
     const env = {

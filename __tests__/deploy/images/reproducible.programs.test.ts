@@ -1,4 +1,7 @@
-/** The backend's image, built twice from one source by a real engine: two checkouts, other dates, another umask, nothing kept from the first. */
+/**
+ * Builds the backend's image twice from the same source with a real engine: two checkouts with different dates and
+ * umasks, and no cache.
+ */
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync, chmodSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +25,7 @@ describeUnless(missing(), "the backend's image", () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  /** A checkout with a workspace like the app's, and no package that had to be downloaded. */
+  /** Creates a checkout with a workspace like the app's, and no package to download. */
   function checkout(): string {
     const folder = join(root, "one");
     const files: Readonly<Record<string, string>> = {

@@ -59,7 +59,7 @@ async function init(args: readonly string[], more: InitDependencies = {}): Promi
       stdout: '"terraform_version": "1.11.0"',
       failure: program === "ssh-add" ? "no key" : undefined,
     }),
-    // As at a closed terminal, also when the tests run in an open one.
+    // Simulates a closed terminal, even when the tests run in an open one.
     prompt: async () => "",
     ...more,
   });

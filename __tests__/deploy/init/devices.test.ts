@@ -1,4 +1,4 @@
-/** Which device a name means. The status is a double of `tailscale status --json`. */
+/** Resolving a name to a tailnet device. The status is a double of `tailscale status --json`. */
 import { findDevice } from "../../../scripts/deploy/init/devices";
 import { readTailnet } from "../../../scripts/deploy/init/tailnet";
 

@@ -17,7 +17,7 @@ export interface Machine {
   memoryMib: number;
   keyTypes: string[];
   processes: string[];
-  /** By URL. Consul's /v1/agent/self needs TOKEN. */
+  /** Responses by URL. Consul's /v1/agent/self needs TOKEN. */
   answers: Record<string, unknown>;
 }
 
@@ -84,7 +84,11 @@ esac
 cat "$file"; printf '\n200'
 `;
 
-/** @param home of the user on every machine @param logins receives the name of each machine that is logged in to */
+/**
+ * Returns init's data sources for these machines.
+ * @param home the user's home folder on every machine
+ * @param logins receives the name of each machine that is logged in to
+ */
 export function sourcesFor(machines: readonly Machine[], home: string, logins: string[]): Sources {
   const at = (host: string): Machine => machines.find(({ address }) => address === host)!;
   const peer = ({ name, address }: Machine): object => ({

@@ -30,7 +30,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** On a machine without programs and credentials. */
+/** Runs `gvfx preview` as on a machine without programs or credentials. */
 const preview = async (of: () => Environment, args: readonly string[] = []): Promise<string> => {
   let complained = "";
   const io = { variables: { PATH: folder }, write: (text: string) => void (written += text), look: {} };

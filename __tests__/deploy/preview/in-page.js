@@ -1,6 +1,6 @@
-/** Runs inside the browser: what is wrong with the page as it is laid out. */
+/** Runs inside the browser, and finds layout defects in the page. */
 
-/** What sticks out, what leaves its box, what covers what. */
+/** Returns the elements that overflow the window or their box, or that overlap. */
 function faults() {
   const { scrollWidth } = document.scrollingElement;
   const tooWide = scrollWidth > innerWidth ? [`the page is ${scrollWidth} wide in a window of ${innerWidth}`] : [];
@@ -59,7 +59,7 @@ function overlapping(texts) {
   );
 }
 
-/** Different colours of a picture, and how bright its corner is (0 to 255). */
+/** Returns a picture's number of distinct colours, and the brightness of its corner (0 to 255). */
 async function pixels(source) {
   const image = new Image();
   image.src = source;

@@ -1,4 +1,4 @@
-/** Models of what would be deployed, from a real synth in a folder of its own. */
+/** Preview models, built from a real synth in a temporary folder. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The page as people see it: on a phone and on a desk, by day and by night. */
+/** Renders the page in a browser: at phone and desktop widths, in light and dark mode. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
@@ -8,7 +8,7 @@ import { colocated } from "../../environments/colocated";
 import { CHROMIUM, launchChromium } from "../../../scripts/build/screenshot/chromium";
 import { LONG_NAMES, modelOf } from "./platform";
 
-/** Where an operator finds the pictures beside the page. */
+/** Folder in which the screenshots are saved, beside the page. */
 const FOLDER = join("dist", "preview");
 const IN_PAGE = readFileSync(join(__dirname, "in-page.js"), "utf8");
 
@@ -42,7 +42,10 @@ there(
       return page;
     }
 
-    /** As the browser itself decodes the picture; the page's own policy admits no picture. */
+    /**
+     * Decodes a screenshot in the browser. The preview page cannot do that, because its content security policy forbids
+     * images.
+     */
     async function pixelsOf(png: Buffer): Promise<{ colours: number; corner: number }> {
       const page = await browser.newPage();
       const seen = await page.evaluate<{ colours: number; corner: number }>(

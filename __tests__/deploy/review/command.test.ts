@@ -1,4 +1,7 @@
-/** `gvfx review`: touched stacks by their texts, and the one comment over a fake of GitHub. */
+/**
+ * `gvfx review`: detecting touched stacks from their synthesized text, and the single comment, against a double of
+ * GitHub.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";

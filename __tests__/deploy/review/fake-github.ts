@@ -1,4 +1,4 @@
-/** A double of GitHub's comments API on loopback: its status codes, pages, who wrote what and who may change it. */
+/** A double of GitHub's comments API on loopback, with status codes, pagination, authors and edit permissions. */
 import http from "node:http";
 import type { AddressInfo } from "node:net";
 
@@ -14,7 +14,7 @@ export interface FakeComment {
   html_url: string;
 }
 
-/** A job's token, an app's, and a person's: GitHub tells of a user for the last alone. */
+/** Owners of a job's token, an app's and a person's. GitHub returns a user only for the last. */
 export const JOB: FakeUser = { login: "github-actions[bot]", type: "Bot" };
 export const APP: FakeUser = { login: "gvfx-reviews[bot]", type: "Bot" };
 export const ALICE: FakeUser = { login: "alice", type: "User" };
@@ -25,15 +25,15 @@ const REFUSED = [403, { message: "Resource not accessible by integration" }] as 
 
 export class FakeGitHub {
   readonly comments: FakeComment[] = [];
-  /** Requests, "PATCH /repos/o/n/issues/comments/3". */
+  /** Requests received, such as "PATCH /repos/o/n/issues/comments/3". */
   readonly asked: string[] = [];
-  /** Whose the token is. */
+  /** The token's owner. */
   tokenOf = JOB;
-  /** The token may read, and write nothing. */
+  /** Makes the token read-only. */
   readOnly = false;
-  /** The token was used too often. */
+  /** Makes the token rate-limited. */
   limited = false;
-  /** What another job does just before a comment is written. */
+  /** Runs just before a comment is written, to simulate a concurrent job. */
   meanwhile: (() => void) | undefined;
   readonly token = TOKEN;
   private readonly protected = new Set<FakeComment>();
@@ -82,7 +82,7 @@ export class FakeGitHub {
     return comment;
   }
 
-  /** Lets the token not change a comment. */
+  /** Forbids the token to edit a comment. */
   protect(comment: FakeComment): void {
     this.protected.add(comment);
   }

@@ -1,4 +1,4 @@
-/** The pipelines as GitHub would read them: what each job may do, and with which credentials, as docs/guides/review.md promises it. */
+/** Tests the GitHub workflows against docs/guides/review.md: each job's permissions and credentials. */
 import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -90,7 +90,7 @@ test("code of a pull request never runs with the rights of main, and a fork's is
   for (const { on } of Object.values(workflows)) expect(JSON.stringify(on)).not.toContain("pull_request_target");
   for (const job of [diff.jobs.plan, diff.jobs["plan-protected"], diff.jobs.comment])
     expect(job.if).toContain("github.event.pull_request.head.repo.full_name == github.repository");
-  // Skipped for a fork, as what it waits for.
+  // Skipped for a fork, like the job that it depends on.
   expect(diff.jobs["comment-protected"].if).toBe(
     "${{ !cancelled() && (needs.plan-protected.result == 'success' || needs.plan-protected.result == 'failure') }}",
   );
@@ -99,7 +99,7 @@ test("code of a pull request never runs with the rights of main, and a fork's is
 test("what needs the rights of a deploy runs on runners of one's own, and main's is not that of pull requests", () => {
   expect(diff.jobs["plan-protected"]["runs-on"]).toEqual(["self-hosted", "gvfx-protected"]);
   for (const job of Object.values(deployStack.jobs)) expect(job["runs-on"]).toEqual(["self-hosted", "gvfx-deploy"]);
-  // With the reader's token, not in HCP Terraform with the deployer's.
+  // Plans with the reader's token, not in HCP Terraform with the deployer's.
   expect(diff.jobs.plan.steps!.find(({ run }) => run?.includes("gvfx -- diff"))!.env).toMatchObject({
     TF_FORCE_LOCAL_BACKEND: "1",
   });
@@ -130,7 +130,7 @@ test("what is applied is the plan that was told; it leaves its machine encrypted
   expect(planned).toMatch(/gvfx -- diff "\$STACK" --save plans --comment words\.md[\s\S]*GITHUB_STEP_SUMMARY/);
   expect(deployStack.jobs.apply.if).toBe("needs.plan.outputs.status == '2'");
   expect(applied).toMatch(/gvfx -- deploy "\$STACK" --plan plan\.tfplan "\$\{confirm\[@\]\}"$/m);
-  // The others are `gvfx diff --json`, in which no value that is secret is told.
+  // The other artifacts come from `gvfx diff --json`, which contains no secret values.
   expect(
     uploads()
       .map(({ path }) => path)
@@ -162,10 +162,10 @@ test("an action of others is a commit, with its version beside it, and the same 
 test("what people name is no part of a script, and every script is sound", () => {
   for (const { of, step } of steps) {
     if (step.run === undefined) continue;
-    // In the script it would be read by the shell; in a variable it is a text.
+    // The shell would evaluate an expression in the script; in a variable it is plain text.
     expect([of, step.run.includes("${{")]).toEqual([of, false]);
     expect([of, spawnSync("bash", ["-n"], { input: step.run, encoding: "utf8" }).stderr]).toEqual([of, ""]);
-    // A failure within the words of an echo would be an empty text.
+    // A failed command substitution in an echo would silently yield an empty string.
     expect([of, /(echo|printf)[^\n]*\$\(/.test(step.run)]).toEqual([of, false]);
   }
 });
@@ -175,7 +175,7 @@ describe("a step that plans", () => {
   afterAll(() => rmSync(folder, { recursive: true }));
   const planning = steps.filter(({ step }) => step.run?.includes("gvfx -- diff"));
 
-  // 137: the kernel ended it for want of memory.
+  // 137: killed by the kernel for lack of memory.
   test.each([
     [0, true],
     [1, false],
@@ -224,7 +224,7 @@ test("a change is compared with the base that it was merged with, not with the o
       git checkout -q -b change; git commit -q --allow-empty -m change
       git checkout -q main; git commit -q --allow-empty -m newer
       git checkout -q -b merged; git merge -q --no-ff -m merge change`);
-    // As the checkout of a pull request: its merge, so deep.
+    // Imitates a pull request's checkout: the merge commit, at the workflow's fetch depth.
     const depth = diff.jobs.touched.steps![0].with!["fetch-depth"] as number;
     bash(`git clone -q --depth ${depth} --branch merged file://${folder}/origin checkout`);
     bash(diff.jobs.touched.steps!.find(({ run }) => run?.includes("git worktree"))!.run!, join(folder, "checkout"));

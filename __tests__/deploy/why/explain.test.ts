@@ -156,7 +156,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** Runs `gvfx why`, which says what the scene has. */
+/** Runs `gvfx why`, and compares its output with the transcript's scene. */
 async function why(
   scene: string,
   args: readonly string[],
@@ -184,7 +184,7 @@ test("a deployment that failed is found behind its revert, with version, check, 
 
 test("a job whose newest deployment was taken has nothing to explain", async () => {
   expect(await findFailedDeployment(nomad(), "gvfx-quiet")).toBeUndefined();
-  // One that failed before, and was mended since.
+  // A job that failed earlier and has been fixed since.
   expect(await findFailedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
 });
 

@@ -1,4 +1,4 @@
-/** Double of the app behind a gateway: API and frontend on one port, well until something is planted. */
+/** Double of the app behind a gateway, with API and frontend on one port. It is healthy until a defect is planted. */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Feed } from "../../../contracts/markets";
@@ -31,13 +31,13 @@ export class AppDouble {
       updated_at: "b",
     },
   ];
-  /** Whether it has the store that agents are in. */
+  /** Whether the app has its agent store. */
   trades = true;
-  /** Whether calls without the token are told something. */
+  /** Whether calls without the token succeed. */
   open = false;
-  /** The side that answers a read which asks for none. */
+  /** The side that serves a read that selects none. */
   side: string | undefined = "legacy";
-  /** Whether a read goes to the side that it asks for. */
+  /** Whether a read goes to the side that it selects. */
   heeds = true;
   page: { status: number; type: string; text: string } = {
     status: 200,
@@ -47,11 +47,11 @@ export class AppDouble {
   sections: "open" | "closed" | "absent" = "open";
   /** Paths that need no token. */
   exempt: readonly string[] = [];
-  /** What the RL service's health answers. */
+  /** Response of the RL service's health endpoint. */
   health: { status: number; body: unknown } = { status: 200, body: { status: "ok" } };
   pairs: Record<string, readonly string[]> = { gold: ["XAUTUSDT", "PAXGUSDT"], crypto: ["BTC-USDT", "ETH-USDT"] };
   pagePairs: Record<string, readonly string[]> = this.pairs;
-  /** What the pages' script, and the candles of a pair, answer instead. */
+  /** Overrides the response for the pages' script. `candles` does the same for a pair's candles. */
   script: { status?: number; body?: string } = {};
   candles: Record<string, { status?: number; body?: unknown }> = {};
   url = "";
@@ -119,11 +119,11 @@ export class AppDouble {
   }
 }
 
-/** What the worker writes: a row of each feed every second, until it stops. */
+/** Double of the worker's market data: one row per feed every second, until it stops. */
 export class RowsDouble implements MarketData {
   readonly address = "memory";
   time = Date.parse("2026-01-01T12:00:00.000Z");
-  /** No row is younger. */
+  /** Time of the last row. */
   stoppedAt = Infinity;
   /** Pair and feed without any row: "BTC-USDT ticker". */
   readonly missing = new Set<string>();

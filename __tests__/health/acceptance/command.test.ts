@@ -1,4 +1,4 @@
-/** What an acceptance command prints, keeps and ends with. */
+/** An acceptance command's output, saved report and exit status. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

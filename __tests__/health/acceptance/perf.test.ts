@@ -10,7 +10,7 @@ import { saidBy } from "./said";
 
 const signal = new AbortController().signal;
 
-/** A request takes so long by a clock of its own. */
+/** Returns a workload whose requests advance a fake clock by `ms`. */
 function workload(id: string, ms: () => number, clock: { time: number }): Workload {
   return { id, title: id, once: () => Promise.resolve(void (clock.time += ms())) };
 }

@@ -1,4 +1,4 @@
-/** What an acceptance command says. The command is the real one; what it asks are doubles. */
+/** Captures the output of a real acceptance command that runs against doubles. */
 import type { Command } from "commander";
 import { parsed } from "../../command/parsed";
 import type { Said } from "../../command/transcript";

@@ -20,7 +20,7 @@ const sections = (expected: SectionsExpected = "open") => runAcceptance(checks(e
 const failed = (checks: readonly Checked[]) =>
   checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : []));
 
-/** Runs the command, and holds what it says to its transcript. */
+/** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, ...args: readonly string[]): Promise<void> {
   const sectionsOf = (_door: unknown, expected: SectionsExpected) => Promise.resolve(checks(expected));
   const said = await saidBy(acceptanceCommands, ["sections", ...args], { sections: sectionsOf });

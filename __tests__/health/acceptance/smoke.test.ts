@@ -48,7 +48,7 @@ function options(more: Partial<SmokeOptions> = {}): SmokeOptions {
     ...more,
   };
 }
-/** What did not pass, by check. */
+/** Returns the checks that did not pass, by id. */
 const wrong = (checks: readonly Checked[]) =>
   Object.fromEntries(
     checks
@@ -83,7 +83,7 @@ test("planted: a gateway that answers for another side proves nothing of this on
     "api-health": expect.stringMatching(/^fail: .*answered 200 by legacy, and not by nomad/),
     frontend: expect.stringContaining("by legacy"),
   });
-  // Legacy is asked itself, without a gateway.
+  // Legacy is queried directly, without a gateway.
   app.side = undefined;
   expect(wrong(await smoke({ side: "legacy" }))).toEqual({});
 });

@@ -119,7 +119,7 @@ function nodes(change: (state: FakeNodeState, number: number) => unknown = () =>
   }
 }
 
-/** For runs that are about something else than what is on the nodes. */
+/** Makes the login fail, for tests that do not concern the nodes. */
 const notLoggedIn = (state: FakeNodeState): void => {
   state.sshTrouble = "deploy@server: Permission denied (publickey).";
 };
@@ -172,7 +172,10 @@ const notPassed = (report: JsonReport): string[] =>
     .filter((check) => check.verdict !== "pass")
     .map((check) => `${check.id}: ${check.verdict}: ${check.detail}`);
 
-/** Credentials, what the doubles hand out for them, and what the nodes' files hold. */
+/**
+ * Secrets that must never be printed: credentials, the tokens that the doubles issue for them, and the content of the
+ * nodes' files.
+ */
 const PLANTED = [
   ...Object.values(SECRETS),
   ...Object.values(MINTED),
@@ -211,7 +214,7 @@ describe("everything as the environment says", () => {
     expect(report.checks.map((check) => check.id)).toEqual(
       allChecks(env, { forDeploy: true }).map((check) => check.id),
     );
-    // The file that timed the disk is gone.
+    // The file used to time the disk was removed.
     expect(execFileSync("find", [files, "-name", ".gvfx-doctor*"], { encoding: "utf8" })).toBe("");
   });
 

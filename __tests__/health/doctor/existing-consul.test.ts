@@ -1,4 +1,6 @@
-/** What doctor asks of an existing Consul agent. The agent is a double, with the values of a real /v1/agent/self. */
+/**
+ * Doctor's requirements for an existing Consul agent. The agent is a double, with the values of a real /v1/agent/self.
+ */
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { consulSettingsOutcome, consulTokensOutcome } from "../../../scripts/health/doctor/checks/node-consul";

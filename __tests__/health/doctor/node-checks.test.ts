@@ -1,7 +1,7 @@
 import { Duration } from "../../../contracts/units";
 import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
 import type { X509Certificate } from "node:crypto";
-/** What is seen of a node, judged: both sides of every line. */
+/** Verdicts on a node's facts, on both sides of every threshold. */
 import {
   neededSpace,
   spaceOutcome,
@@ -173,7 +173,7 @@ describe("the host key that Terraform compares", () => {
     ["ssh-ed25519 AAAA", ["ecdsa", "ed25519"], "fail"],
     ["ssh-ed25519 AAAA", ["rsa", "ed25519"], "fail"],
     ["ssh-rsa AAAA", ["rsa", "ed25519"], "pass"],
-    // Where sshd keeps its keys elsewhere, nothing is known.
+    // If sshd keeps its keys elsewhere, there is nothing to compare.
     ["ssh-ed25519 AAAA", [], "pass"],
   ])("%s on a node with %p: %s", (hostKey, types, expected) => {
     const outcome = hostKeyOutcome(pinning(hostKey), has(...types));

@@ -1,4 +1,4 @@
-/** What is seen around a node, judged: ports, legacy beside it, network, and SSH that fails. */
+/** Verdicts on a node's surroundings: ports, a colocated legacy app, the network, and SSH failures. */
 import { SshFailure, type SshFailureReason } from "../../../scripts/systems/ssh";
 import {
   addressOutcome,

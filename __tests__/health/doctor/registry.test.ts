@@ -1,4 +1,4 @@
-/** Checks of the registry, against a double with both ways of asking for a password. */
+/** Checks of the registry, against a double that supports both authentication schemes. */
 import { ownRepositories, pullOutcome } from "../../../scripts/health/doctor/checks/registry";
 import type { Environment } from "../../../environments/schema";
 import { makeCertificates } from "./doubles/certificates";

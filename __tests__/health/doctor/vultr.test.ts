@@ -1,4 +1,4 @@
-/** Checks of Vultr, against a double that lists one system a page. */
+/** Checks of Vultr, against a double that lists one operating system per page. */
 import { systemOutcome } from "../../../scripts/health/doctor/checks/vultr";
 import { allChecks } from "../../../scripts/health/doctor/command";
 import { doubledEnvironment } from "./doubles/environment";

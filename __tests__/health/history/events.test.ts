@@ -1,4 +1,4 @@
-/** What happened in a night, from what Nomad still knows of it in the morning. */
+/** Reconstructing a night's events from the data that Nomad still has in the morning. */
 import { listEvents } from "../../../scripts/health/history/events";
 import { historyText } from "../../../scripts/health/history/text";
 import { environment } from "../../jobs/worked-example";
@@ -9,7 +9,7 @@ const at = (seconds: number): number => NIGHT + seconds * 1_000;
 const MORNING = at(4 * 3_600);
 const EVENING = at(-6 * 3_600);
 
-/** An allocation whose one task ran in between; without an end it runs still. */
+/** Returns an allocation whose single task ran between two times. Without an end time, it is still running. */
 function copy(
   job: string,
   node: string,
@@ -54,7 +54,7 @@ test("a node that was lost: for how long, what stood still, and where it went on
       ],
     },
   ];
-  // Its task was found dead when the machine was back; it had run for nobody since.
+  // The task was marked dead only when the machine returned, but had served nothing since the loss.
   const lost = copy("gvfx-worker", "server-2", -5_000, 66);
   const found = seen({ nodes, allocations: [...QUIET.allocations, lost, copy("gvfx-worker", "server-1", 18)] });
   expect(found).toEqual([

@@ -1,4 +1,7 @@
-/** `gvfx logs` and `exec`: what is run where. SSH and Nomad are doubles here; lab tests (__tests__/e2e) have the real ones. */
+/**
+ * `gvfx logs` and `exec`: which command runs on which node. SSH and Nomad are doubles here; lab tests (__tests__/e2e)
+ * have the real ones.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Command } from "commander";

@@ -1,4 +1,4 @@
-/** `gvfx status`: what follows from what was seen. The doors themselves are tried in the lab (__tests__/e2e). */
+/** `gvfx status`: conclusions from the observations. The real connections are tested in the lab (__tests__/e2e). */
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { colocated } from "../../environments/colocated";

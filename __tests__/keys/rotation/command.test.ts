@@ -44,11 +44,11 @@ async function rotate(...args: readonly string[]): Promise<Said> {
   expect(said.written + said.complained).not.toMatch(/secret-\d/);
   return said;
 }
-/** Outside of a lab, confirmed. */
+/** Arguments that confirm a rotation outside a lab. */
 const CONFIRMED = ["--confirm", environment.name];
 const DEPLOY_FAILED = { status: 1, complained: expect.stringContaining("the deploy failed") };
 
-/** Runs it, and holds what it says to its transcript. */
+/** Runs the command, and compares its output with the transcript's scene. */
 const scene = async (title: string, ...args: readonly string[]): Promise<void> =>
   expectTranscript("rotate", args, await rotate(...args), [], title);
 
@@ -79,7 +79,7 @@ describe("authority and gossip key", () => {
   test.each([
     ["broken off in the first deploy", 0],
     ["broken off in the second deploy", 1],
-    // Nothing of the file says that it failed: the operator is told to do it.
+    // The rotation file does not record this failure, so the message tells the operator to deploy.
     ["broken off in the last deploy", 2],
   ])("%s, the same command comes to the same end, and repeats no step", async (title, failAt) => {
     deployer.failAt = failAt;
@@ -126,7 +126,7 @@ describe("the management token", () => {
   test("the new one is known before all else is planned with it, and the old one is void", async () => {
     await scene("the management token", "management-token", ...CONFIRMED);
     expect(deployer.applies.map(({ options }) => options.targets?.length ?? 0)).toEqual([2, 0]);
-    // Closed first: what a run that was ended by force may have left.
+    // The first "close" cleans up after a run that may have been killed.
     expect([[...nomad.tokens], file.rotation.managementToken, nomad.said]).toEqual([
       ["secret-2"],
       2,
@@ -150,7 +150,7 @@ describe("the management token", () => {
     const refused = await rotate("management-token", ...CONFIRMED);
     expect(refused).toMatchObject({ status: 1, complained: expect.stringContaining("turned on before") });
     expect([[...nomad.tokens], nomad.opened]).toEqual([["secret-1"], false]);
-    // The new secret is in the state, and Nomad does not know it: the same command goes on with the one it knows.
+    // The new secret is in the state, but Nomad does not know it. The same command resumes with the old one.
     nomad.refuses = false;
     await rotate("management-token", ...CONFIRMED);
     expect([[...nomad.tokens], file.rotation.managementToken, nomad.opened]).toEqual([["secret-2"], 2, false]);

@@ -16,11 +16,11 @@ export class FileDouble implements RotationFile {
   }
 }
 
-/** What Nomad has: its management tokens, and whether another may be made. */
+/** Double of Nomad's management tokens, and of whether another may be created. */
 export class NomadDouble implements ManagementWorld {
   readonly tokens = new Set<string>();
   opened = false;
-  /** Nomad refuses to make one. */
+  /** Makes Nomad refuse to create a token. */
   refuses = false;
   readonly said: string[] = [];
   async manages(token: string): Promise<boolean> {
@@ -45,12 +45,12 @@ export class NomadDouble implements ManagementWorld {
   }
 }
 
-/** Foundation as it is deployed: by which generations, and with which secret. */
+/** Double of the deployed foundation stack, with its key generations and management secret. */
 export class DeployerDouble implements Deployer {
   readonly applies: { readonly stack: StackId; readonly rotation: Rotation; readonly options: ApplyOptions }[] = [];
   deployedRotation: Rotation;
   pending = false;
-  /** The apply after so many fails, before it has done anything; or after its targets. */
+  /** Number of applies that succeed before one fails, either before any change or after its targets. */
   failAt: number | undefined;
   private synthesized: Rotation;
   /** Secrets in the state, by generation. */
@@ -80,12 +80,12 @@ export class DeployerDouble implements Deployer {
     this.applies.push({ stack, rotation: this.synthesized, options });
     const { managementToken } = this.synthesized;
     if (!this.secrets.has(managementToken)) {
-      // As Nomad does it: the provider's token must be known before all else is planned.
+      // Like Nomad, requires the provider's token to be registered before anything else is planned.
       if (!options.targets?.length) throw new Error("403: the provider has no token");
       this.secrets.add(managementToken);
     }
     if (options.targets?.length) {
-      // The bytes are made, and then Nomad is asked to take them. The output follows what Nomad has taken.
+      // The secret is generated and then submitted to Nomad. The output changes only once Nomad accepts it.
       if (!this.nomad.opened || this.nomad.refuses) throw new Error("Nomad's ACLs were turned on before");
       this.nomad.tokens.add(`secret-${managementToken}`);
       this.output = `secret-${managementToken}`;

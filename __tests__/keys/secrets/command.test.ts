@@ -38,7 +38,7 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
   }
 }
 
-/** Runs it, and holds what it says to its transcript. @returns its exit status */
+/** Runs the command, and compares its output with the transcript's scene. @returns its exit status */
 async function scene(title: string, args: readonly string[], io?: SecretsDependencies): Promise<unknown> {
   const said = await gvfxSecrets(args, io);
   expectTranscript(`secrets ${args[0]}`, args.slice(1), said, [], title);
@@ -60,7 +60,7 @@ test("init without a terminal makes all that can be made, and says what only a p
   for (const { field, origin } of SECRETS)
     if (required.includes(field))
       expect([field, vault.field(field) !== undefined]).toEqual([field, origin !== "operator"]);
-  // A template that reads a path waits for it, for ever: also the worker's, whose secrets are all optional.
+  // A template waits indefinitely for a missing path, even the worker's, whose secrets are all optional.
   expect(vault.paths.get("app/worker")).toEqual({ fields: {}, version: 1 });
 });
 

@@ -12,10 +12,10 @@ import { freePort } from "../../data/backup/postgres-server";
 
 export interface DevServer {
   readonly address: string;
-  /** Removed by `stop`. */
+  /** Temporary folder, which `stop` removes. */
   readonly folder: string;
   readonly ca?: string;
-  /** For the server's own CLI. */
+  /** Environment variables for the server's own CLI. */
   readonly variables: Variables;
   stop(): Promise<void>;
 }
@@ -25,7 +25,7 @@ export function missingProgram(name: string): string | undefined {
   return spawnSync(name, ["version"]).status === 0 ? undefined : `${name} is not on PATH`;
 }
 
-/** With TLS from a private CA, and the root token "root". */
+/** Starts Vault with TLS from a private CA, and the root token "root". */
 export async function startVault(): Promise<DevServer> {
   const folder = mkdtempSync(join(tmpdir(), "vault-"));
   const listen = `127.0.0.1:${await freePort()}`;
@@ -38,7 +38,7 @@ export async function startVault(): Promise<DevServer> {
   return { address, folder, ca: readFileSync(caFile, "utf8"), variables, stop };
 }
 
-/** With ACLs that are not bootstrapped yet, and the raw_exec driver. It contacts nothing else. */
+/** Starts Nomad with ACLs that are not bootstrapped yet, and the raw_exec driver. It contacts nothing else. */
 export async function startNomad(): Promise<DevServer> {
   const folder = mkdtempSync(join(tmpdir(), "nomad-"));
   const ports = { http: await freePort(), rpc: await freePort(), serf: await freePort() };
@@ -62,7 +62,7 @@ export async function startNomad(): Promise<DevServer> {
   return { address, folder, variables: { NOMAD_ADDR: address }, stop };
 }
 
-/** Without ACLs. */
+/** Starts Consul without ACLs. */
 export async function startConsul(): Promise<DevServer> {
   const folder = mkdtempSync(join(tmpdir(), "consul-"));
   const listening = { http: await freePort(), server: await freePort(), serf_lan: await freePort() };

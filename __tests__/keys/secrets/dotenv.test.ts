@@ -1,4 +1,4 @@
-/** .env files as people save them: every secret in them arrives, or is named. */
+/** .env files as people save them: every secret in them is either imported or reported. */
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -17,7 +17,10 @@ afterEach(() => {
   process.exitCode = undefined;
 });
 
-/** By a file in earnest: how it is decoded is part of it. @param scene of its transcript, which what it says is held to */
+/**
+ * Runs init with a real file, so that decoding is tested too.
+ * @param scene the transcript scene that the output must match
+ */
 async function init(content: string | Buffer, scene?: string) {
   const vault = new KeyValueDouble();
   const [written, complained]: string[][] = [[], []];
@@ -84,7 +87,7 @@ test.each<[string, string | Buffer]>([
   ["a value with an invisible character of a web page", "API_TOKEN=legacy-\u200Btoken-1\n"],
   ["a value that a shell has, and others take for a comment", "API_TOKEN=#legacy\n"],
   ["a value in a code page that nothing names", Buffer.from("API_TOKEN=l\u00e9gacy\n", "latin1")],
-  // A token is not invented where the file may have it.
+  // No token is generated if the malformed line may contain it.
   ["a line that cannot be read", "the token: is legacy-token-1\nBINGX_API_KEY=bingx-1\n"],
   ["another spelling", "BINGX_API_KEY=bingx-1\nApi-Token=legacy-token-1\n"],
 ])("%s is refused, and nothing is written", async (scene, content) => {

@@ -1,18 +1,18 @@
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { Restarter, RunningReplica } from "../../../scripts/keys/secrets/rotate";
 
-/** A cluster in which a copy that is stopped is placed anew, and is well a while later. */
+/** Double of a cluster that replaces a stopped replica, which becomes healthy after a delay. */
 export class JobsDouble implements Restarter {
   private time = 0;
   private placed = 0;
   readonly stopped: string[] = [];
   readonly ranNow: JobName[] = [];
-  /** Copies by job; each is well from a time on. */
+  /** Replicas by job, each with the time at which it becomes healthy. */
   readonly copiesOf = new Map<JobName, { id: string; wellAt: number }[]>();
   holder: string | undefined;
-  /** Its new copies never become well. */
+  /** A job whose new replicas never become healthy. */
   broken: JobName | undefined;
-  /** How few good copies a job ever had. */
+  /** The lowest number of healthy replicas that each job had. */
   readonly fewest = new Map<JobName, number>();
 
   constructor(counts: Partial<Record<JobName, number>>) {
@@ -44,7 +44,7 @@ export class JobsDouble implements Restarter {
   async leaseHolder(): Promise<string | undefined> {
     return this.holder;
   }
-  /** A periodic job of which a run is under way. */
+  /** A periodic job with a run in progress. */
   busy: JobName | undefined;
   async underWay(job: JobName): Promise<boolean> {
     return this.busy === job;

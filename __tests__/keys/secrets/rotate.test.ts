@@ -60,14 +60,14 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
   }
 }
 
-/** Runs it, and holds what it says to its transcript. @returns its exit status */
+/** Runs the command, and compares its output with the transcript's scene. @returns its exit status */
 async function scene(title: string, args: readonly string[], io?: SecretsDependencies): Promise<unknown> {
   const said = await gvfxSecrets(args, io);
   expectTranscript(`secrets ${args[0]}`, args.slice(1), said, [WITHOUT_CONSUL], title);
   return said.status;
 }
 
-/** Jobs of which copies were stopped, in order, each once. */
+/** Returns the jobs whose replicas were stopped, in order, each once. */
 const order = (): string[] => [...new Set(jobs.stopped.map((id) => id.replace(/-\d+$/, "")))];
 
 test.each(ROTATABLE.map(({ field }) => field))(
@@ -158,7 +158,7 @@ test("the backups' key: the one before stays beside it, and a backup is made wit
   const second = vault.field("BACKUP_KEY")!;
   expect(vault.paths.get("ops/backup")!.fields).toEqual({ BACKUP_KEY: second, BACKUP_KEY_BEFORE: before });
   expect(jobs.ranNow).toEqual([JOBS.backup]);
-  // A run that failed in between has left the repository with the first one.
+  // A failed run in between has left the repository on the first key.
   await gvfxSecrets(["rotate", "BACKUP_KEY"]);
   expect(vault.paths.get("ops/backup")!.fields).toEqual({
     BACKUP_KEY: vault.field("BACKUP_KEY"),

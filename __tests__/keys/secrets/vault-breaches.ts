@@ -1,4 +1,4 @@
-/** What a synthesized stack grants in Vault beyond the catalog: none when it is sound. */
+/** Finds the Vault permissions that a synthesized stack grants beyond the catalog. A correct stack has none. */
 import { secretPathsFor } from "../../../contracts/secrets";
 import { JOB_KEYS, JOBS, type JobName } from "../../../contracts/services";
 import { all, type Resources } from "../../access/identities";
@@ -7,7 +7,7 @@ import { readPolicy } from "../../access/policy-reader";
 interface Expected {
   readonly namespace: string;
   readonly mount: string;
-  /** Policy that is given to people and may therefore not be a job's. */
+  /** The operators' policy, which no job may have. */
   readonly operatorPolicy: string;
 }
 

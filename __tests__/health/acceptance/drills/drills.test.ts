@@ -1,4 +1,4 @@
-/** The acceptance drills over the double of two nodes: what passes, what is planted and found, and what is left behind. */
+/** The acceptance drills on a double of two nodes: passing runs, planted defects, and clean-up. */
 import { expectTranscript, WITHOUT_CONSUL } from "../../../command/transcript";
 import { loadEnvironment } from "../../../../environments/load";
 import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
@@ -22,7 +22,7 @@ const wrong = ({ checks }: DrillOutcome) =>
       .map(({ id, outcome }) => [id.replace(/-\d+$/, ""), outcome.detail]),
   );
 
-/** Runs the command, and holds what it says to its transcript. */
+/** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, name: string): Promise<void> {
   const said = await saidBy(acceptanceDrillCommands, [name, "--yes"], { world: () => world }, notUp);
   expectTranscript(`drill ${name}`, [], said, [WITHOUT_CONSUL], title);
@@ -68,7 +68,7 @@ describe("failover", () => {
     world.worker = undefined;
     await scene("while nobody holds the lease", "failover");
     expect(world.said).toEqual([]);
-    // A gateway that is on its way back after a node was lost.
+    // A gateway that is still recovering from a node loss.
     world = new FakeWorld();
     Object.assign(world.targets[1], { ask: () => Promise.reject(new Error("socket hang up")) });
     expect(wrong(await failover(world, silent, never))).toEqual({ before: "API by server-2: socket hang up" });

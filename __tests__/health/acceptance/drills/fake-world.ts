@@ -1,11 +1,14 @@
-/** Two app nodes in memory: a double. Copies move when their node is emptied, everything answers while something of it runs, and a worker writes a row every second. */
+/**
+ * In-memory double of two app nodes. Replicas move when their node is drained, a service responds while one of its
+ * replicas runs, and a worker writes a row every second.
+ */
 import { JOBS } from "../../../../contracts/services";
 import type { InferenceWorld } from "../../../../scripts/drill/acceptance/inference";
 import type { Copy, Files } from "../../../../scripts/drill/acceptance/world";
 import type { Target } from "../../../../scripts/drill/acceptance/watch";
 
 const MOVING = [JOBS.api, JOBS.frontend, JOBS.rlService];
-/** From the loss of a copy until it runs elsewhere. */
+/** Time from the loss of a replica until it runs elsewhere. */
 const PLACED_AFTER_MS = 2_000;
 
 export class FakeWorld implements InferenceWorld {
@@ -20,9 +23,9 @@ export class FakeWorld implements InferenceWorld {
   private list: (Copy & { from: number })[] = [];
   private readonly later: { at: number; act: () => void }[] = [];
   readonly content = new Map<string, string>();
-  /** Until when Postgres, MinIO or Convex is away. */
+  /** Time until which Postgres, MinIO or Convex is down. */
   private awayUntil = 0;
-  /** What is planted. */
+  /** The planted defects. */
   readonly planted: {
     stays?: string;
     gapMs?: number;
@@ -48,7 +51,7 @@ export class FakeWorld implements InferenceWorld {
 
   readonly targets: readonly Target[] = ["server-1", "server-2"].map((node) => ({
     label: `API by ${node}`,
-    // A copy must run to answer: none does while all are moved at once.
+    // A request needs a running replica. There is none while all move at once.
     ask: () =>
       (this.planted.fails && this.closed.size > 0) ||
       !this.list.some(({ job, from }) => job === JOBS.api && from <= this.time)
@@ -104,7 +107,7 @@ export class FakeWorld implements InferenceWorld {
       ? Promise.reject(new Error("no answer"))
       : Promise.resolve();
   private lostAt = Infinity;
-  /** The first is on the data node, the second on the other one. */
+  /** Simulates a training call. The first runs on the data node, and the second on the other node. */
   train = async (): Promise<void> => {
     const number = (this.trainings += 1);
     await this.until(() => this.time >= 20_000 || this.dead.size > 0);
@@ -121,7 +124,7 @@ export class FakeWorld implements InferenceWorld {
     while (!holds()) await this.clock.wait(100);
   }
 
-  /** Time goes on only when everybody waits, to the next one's moment. */
+  /** Virtual clock. Once every task is waiting, it advances to the earliest wake-up time. */
   readonly clock = {
     now: () => this.time,
     wall: () => Date.parse("2026-01-01T12:00:00Z") + this.time,

@@ -13,10 +13,10 @@ const watched = (marks: string): Watched => ({
 test.each<[string, number]>([
   ["", 0],
   ["++++", 0],
-  // From the end of the last answer to the end of the next one.
+  // Measured from the end of the last response to the end of the next one.
   ["++-+", 2_000],
   ["+---+-+", 4_000],
-  // Nothing was answered since: it is not over.
+  // No response followed, so the outage is still open.
   ["+--", 2_000],
   ["--", 1_100],
 ])("longest time without an answer of %p is %d ms", (marks, ms) => expect(longestOutage(watched(marks))).toBe(ms));

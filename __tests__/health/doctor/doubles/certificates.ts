@@ -1,18 +1,18 @@
-/** An authority and a server's certificate, made anew for each run of the tests. */
+/** A CA and a server certificate, generated for each test run. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface Certificates {
-  /** PEM of the authority. */
+  /** PEM of the CA. */
   readonly ca: string;
   /** PEM of a certificate for 127.0.0.1 and consul.test, and its key. */
   readonly cert: string;
   readonly key: string;
 }
 
-/** @param days for which the authority is valid */
+/** Generates a CA and a server certificate. @param days validity of the CA */
 export function makeCertificates(days = 365): Certificates {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-certificates-"));
   const at = (name: string): string => join(folder, name);

@@ -20,7 +20,7 @@ export interface Addresses {
   readonly files?: string;
 }
 
-/** Nodes are reached by their names, which the double of ssh knows. */
+/** Returns production with the doubles' addresses. Nodes are reached by name, which the ssh double resolves. */
 export function doubledEnvironment({ consul, vault, registry, files }: Addresses = {}): VaultEnvironment {
   const env = productionEnvironment();
   const at = (path: string): string => (files === undefined ? path : files + path);

@@ -1,4 +1,4 @@
-/** What a node shows that is as it should be; tests change one thing. */
+/** The facts of a healthy node. Each test changes one of them. */
 import type { DiskFacts, FileFacts, NodeFacts } from "../../../../scripts/health/doctor/probe/facts";
 import { probedNodes, requiredEndpoints, type ProbedNode } from "../../../../scripts/health/doctor/probe/plan";
 import { productionEnvironment } from "./environment";
@@ -86,7 +86,7 @@ export function facts(change: Partial<NodeFacts>): NodeFacts {
   return { ...goodFacts, ...change };
 }
 
-/** The facts with one file's changed. */
+/** Returns the facts with one file's entry changed. */
 export function withFile(
   path: string,
   file: Partial<Extract<FileFacts, { state: "present" }>> | "absent" | "hidden",

@@ -1,33 +1,32 @@
 /**
- * A node that is this machine with other tools: an `ssh` that checks the pinned host
- * key as the real one does and then runs what it is given, and the programs that
- * the probe asks. What the probe does with them is the real script, run by sh.
+ * Simulates a node on this machine: an `ssh` that checks the pinned host key like the real one and runs the command
+ * locally, and doubles of the programs that the probe calls. The probe is the real script, run by sh.
  */
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-// ECDSA: Terraform would be shown this key before any other of the machine that runs the tests.
+// ECDSA, because Terraform would be offered this key before any other host key of the test machine.
 export const NODE_HOST_KEY =
   "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBDs1vxozWQj1xFoJ/gwe2FX+VYGfEgpj4iCbbO2h/pCYfFY2hiVYyIpWVFMzv9MkvVawV8bGK0UX/5v1Mym8Aiw=";
 export const OTHER_HOST_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKc0u4nJm3dQ0yq7mDkS1b1v3l6mN1i1e8M0qk2bYh5T";
 
 export interface FakeNodeState {
   hostKey: string;
-  /** What ssh says instead of logging in. */
+  /** Error that ssh prints instead of logging in. */
   sshTrouble?: string;
   sshDelaySeconds: number;
   /** The login is root, or may become it. */
   root: boolean;
   clockOffsetMs: number;
   synchronized: "yes" | "no";
-  /** It is a container. */
+  /** Whether the node is a container. */
   container: boolean;
   address: string;
   tailnetName: string;
   /** RFC 3339; left out for a key that does not expire. */
   keyExpiry?: string;
-  /** Lines of ss. */
+  /** Output lines of ss. */
   listeners: string[];
   docker: string;
   nomad?: string;
@@ -36,7 +35,7 @@ export interface FakeNodeState {
   /** Seconds of each synchronous write, cycled; undefined for the real dd. */
   writes: number[] | undefined;
   architecture: string;
-  /** Where an address of the tailnet leads on this machine: "host port" to a port. */
+  /** Maps a tailnet "host port" to a local port. */
   routes: Record<string, number>;
 }
 
@@ -63,22 +62,22 @@ export function fakeNodeState(number: number): FakeNodeState {
   };
 }
 
-/** Folder with an `ssh` on it, and below it one folder of tools a node. */
+/** A folder with an `ssh` double, and one subfolder of tools per node. */
 export class FakeNetwork {
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-network-"));
-  /** Put before the real PATH. */
+  /** PATH with the doubles first. */
   readonly path = `${this.folder}/bin:${process.env.PATH}`;
 
   constructor() {
     this.program(join(this.folder, "bin"), "ssh", SSH.replaceAll("FOLDER", this.folder));
   }
 
-  /** A program on the operator's machine. */
+  /** Installs a program on the operator's machine. */
   install(name: string, body: string): void {
     this.program(join(this.folder, "bin"), name, body);
   }
 
-  /** @param host as the ssh program is given it */
+  /** Adds a node. @param host the name that is passed to ssh */
   node(host: string, state: FakeNodeState): void {
     const folder = join(this.folder, host);
     const bin = join(folder, "bin");
@@ -101,7 +100,7 @@ export class FakeNetwork {
   }
 }
 
-/** Speaks as OpenSSH 9 does. */
+/** Double of ssh, with the messages of OpenSSH 9. */
 const SSH = String.raw`
 while [ $# -gt 2 ]; do
   case $1 in
@@ -131,7 +130,7 @@ PATH="FOLDER/$host/bin:$PATH" exec sh -c "$2"
 `;
 
 function tools(state: FakeNodeState): Readonly<Record<string, string>> {
-  // A tool of this folder that needs the real one of its name goes on without the folder.
+  // Removes this folder from PATH, for a double that calls the real program of the same name.
   const rest = 'PATH=$(IFS=:; set -f; set -- $PATH; shift; echo "$*")';
   const status = JSON.stringify({
     Self: {
@@ -178,7 +177,7 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
   };
 }
 
-/** Reads of a socket go to the real one. */
+/** Returns a double of dd. Reads from a socket use the real dd. */
 function dd(rest: string, writes: readonly number[]): string {
   return `case "$*" in *oflag=dsync*) ;; *) ${rest}; exec dd "$@" ;; esac
 seek=\${5#seek=}
@@ -188,7 +187,9 @@ echo "1+0 records in" >&2
 echo "4096 bytes (4.1 kB, 4.0 KiB) copied, $1 s, 3.5 MB/s" >&2`;
 }
 
-/** The node's network: every connection goes by bash, and addresses of the tailnet lead to this machine. */
+/**
+ * Returns a double of bash, through which the probe makes every connection. It maps tailnet addresses to this machine.
+ */
 function bash(rest: string, routes: Readonly<Record<string, number>>): string {
   const cases = Object.entries(routes).map(([from, port]) => `  '${from}') host=127.0.0.1 port=${port} ;;`);
   return `${rest}

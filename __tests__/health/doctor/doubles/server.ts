@@ -1,4 +1,4 @@
-/** A local HTTP or HTTPS server that plays a service. */
+/** A local HTTP or HTTPS server that simulates a service. */
 import http from "node:http";
 import https from "node:https";
 import type { AddressInfo } from "node:net";
@@ -27,7 +27,7 @@ export interface Double {
   close(): Promise<void>;
 }
 
-/** @param respond "silence" keeps the caller waiting */
+/** Starts the server. @param respond returns "silence" to keep the caller waiting */
 export async function startDouble(
   respond: Respond,
   tls?: { readonly cert: string; readonly key: string },
@@ -51,7 +51,7 @@ export async function startDouble(
     });
   };
   const server = tls ? https.createServer(tls, listener) : http.createServer(listener);
-  // A caller that does not trust us hangs up; that is its right.
+  // A client that does not trust the certificate disconnects, which is expected.
   server.on("tlsClientError", () => undefined);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;

@@ -1,4 +1,7 @@
-/** What the doubles of Consul, Vault, the registry, Tailscale and Vultr answer; each state may be changed before a request. */
+/**
+ * Responses of the doubles of Consul, Vault, the registry, Tailscale and Vultr. Each state may be changed before a
+ * request.
+ */
 import type { DoubleAnswer, Respond, SeenRequest } from "./server";
 
 /** Planted secrets: none may ever be seen in what the command prints. */
@@ -10,7 +13,7 @@ export const SECRETS = {
   vultr: "PLANTEDVULTRKEY",
   registry: "planted-registry-password",
 } as const;
-/** Handed out by the doubles; as secret as those. */
+/** Tokens that the doubles issue. They must not be printed either. */
 export const MINTED = { tailscale: "tskey-access-minted", registry: "registry-bearer-minted" } as const;
 
 const FORBIDDEN: DoubleAnswer = { status: 403, body: "Permission denied" };
@@ -147,10 +150,10 @@ export function vault(state: VaultState): Respond {
 
 export interface RegistryState {
   open: boolean;
-  /** Both: as Gitea and Forgejo have it (routers/api/packages/container/container.go). */
+  /** The authentication challenge. Gitea and Forgejo send "both" (routers/api/packages/container/container.go). */
   scheme: "bearer" | "basic" | "both";
   repositories: string[];
-  /** Where the token service says that it is. */
+  /** URL of the token service in the challenge. */
   realm?: string;
 }
 
@@ -164,7 +167,7 @@ export function registryState(): RegistryState {
   };
 }
 
-/** @param self its own address, for the challenge */
+/** Returns the registry double's handler. @param self returns its own address, for the challenge */
 export function registry(state: RegistryState, self: () => string): Respond {
   const basic = `Basic ${Buffer.from(`${REGISTRY_USER}:${SECRETS.registry}`).toString("base64")}`;
   return ({ path, headers }: SeenRequest) => {
@@ -212,14 +215,14 @@ export function device(name: string, address: string, tags?: string[]): Tailscal
 
 export interface TailscaleState {
   devices: TailscaleDevice[];
-  /** Text is sent as it is, as by headscale. */
+  /** The tailnet policy. A string is sent unchanged, as headscale does. */
   policy: Record<string, unknown> | string;
-  /** What validation says; empty accepts. */
+  /** The error that validation returns; undefined accepts the policy. */
   fault: { message: string; data?: { user: string; errors: string[] }[] } | undefined;
   splitDns: Record<string, string[]>;
   /** Scopes that the credentials lack, by the first word of a path. */
   denied: string[];
-  /** Of the OAuth client. */
+  /** The OAuth client's scopes. */
   scopes: string[];
   clientTags: string[];
 }
@@ -248,7 +251,7 @@ export function tailscale(state: TailscaleState): Respond {
   return ({ path, headers, body }) => {
     if (path === "/api/v2/oauth/token") {
       const form = new URLSearchParams(body);
-      // As headscale's hscontrol/api/v2/oauth.go.
+      // Follows headscale's hscontrol/api/v2/oauth.go.
       const tag = form.get("tags");
       if (tag && !state.clientTags.includes(tag)) return { status: 400, body: { error: "invalid_target" } };
       return form.get("client_secret") === SECRETS.oauth
@@ -291,7 +294,7 @@ export function vultr(state: VultrState): Respond {
     if (path.startsWith("/v2/regions"))
       return { body: { regions: [{ id: "fra" }, { id: "ams" }], meta: { links: { next: "", prev: "" } } } };
     if (path.startsWith("/v2/os")) {
-      // One system a page, so paging is walked.
+      // One operating system per page, to exercise pagination.
       const at = Number(new URL(path, "http://vultr").searchParams.get("cursor") ?? 0);
       return {
         body: {
