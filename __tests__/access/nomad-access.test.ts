@@ -45,7 +45,7 @@ describe("namespace and scheduler", () => {
     expect(scheduler).toMatchObject({ memory_oversubscription_enabled: true, scheduler_algorithm: "spread" });
   });
 
-  test("everything that Nomad is asked for waits until it can be asked", () => {
+  test("every Nomad resource waits until the cluster is ready", () => {
     for (const type of ["nomad_namespace", "nomad_scheduler_config"])
       for (const r of all(resource, type)) expect(r.depends_on).toEqual(["terraform_data.ready"]);
     for (const policy of all(resource, "nomad_acl_policy")) expect(policy.depends_on).toHaveLength(1);
@@ -68,7 +68,7 @@ describe("holders", () => {
     expect(Object.keys(token)).not.toContain("policies");
   });
 
-  test("no token but theirs", () => {
+  test("no other token exists", () => {
     expect(all(resource, "nomad_acl_token")).toHaveLength(NOMAD_ROLES.length);
   });
 
@@ -103,7 +103,7 @@ describe("holders", () => {
     );
   });
 
-  test("the operator also drains, reads logs, executes and restarts, and only reads the ledger and how the backup went", () => {
+  test("the operator also drains, reads logs, executes and restarts, but only reads the ledger and the backup status", () => {
     expect(capabilities("gvfx-operator")).toEqual(
       expect.arrayContaining([
         ...capabilities("gvfx-deployer"),
@@ -127,13 +127,13 @@ describe("holders", () => {
     });
   });
 
-  test("the guardian reads jobs and writes the ledger alone", () => {
+  test("the guardian reads jobs and writes only the ledger", () => {
     expect(rules("gvfx-guardian")).toHaveLength(1);
     expect(capabilities("gvfx-guardian")).toEqual(["list-jobs", "read-job"]);
     expect(variables(rules("gvfx-guardian"))).toEqual({ "gvfx/cutover/*": ["read", "write"] });
   });
 
-  test("the guardian's job writes its own ledger, and brings back what others registered, but registers nothing: that and what it must read, bound to the job", () => {
+  test("the policy bound to the guardian's job writes its ledger, reads what it needs and reverts jobs, but registers none", () => {
     const policy = named(resource, "nomad_acl_policy", "gvfx-ledger-guardian");
     expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: "gvfx-guardian" });
     const granted = rules("gvfx-ledger-guardian");
@@ -185,7 +185,7 @@ describe("holders", () => {
     expect(writes(readPolicy(nomadPolicyText(planted)))).toContain(finding);
   });
 
-  test("the cutover operator writes the ledger, never takes an entry back, and submits no job", () => {
+  test("the cutover operator writes the ledger, never deletes an entry, and submits no job", () => {
     const cutover = readPolicy(nomadPolicyText(cutoverOperatorRules("gvfx")));
     expect(variables(cutover)["gvfx/cutover/*"]).toEqual(["read", "write"]);
     expect(writes(cutover)).toEqual(["write gvfx/cutover/*"]);
@@ -193,7 +193,7 @@ describe("holders", () => {
 });
 
 describe("the reader writes nothing", () => {
-  test("as it is", () => {
+  test("with the unmodified policy", () => {
     expect(capabilities("gvfx-reader")).toEqual(["list-jobs", "read-job", "plan-job"]);
     expect(writes(rules("gvfx-reader"))).toEqual([]);
   });
@@ -264,7 +264,7 @@ test("another environment on the same tailnet shares no name", () => {
   expect(names(resource).filter((name) => other.has(name))).toEqual([]);
 });
 
-test("synth is the same every time and holds no secret id", () => {
+test("synth is deterministic and contains no secret id", () => {
   expect(synthesize(production).text).toBe(text);
   expect(text).not.toMatch(/[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/);
 });

@@ -4,7 +4,7 @@ import { readPolicy, type PolicyBlock } from "./policy-reader";
 
 const LABELLED = new Set(["namespace", "path"]);
 
-test("labels, nested blocks and fields, as the three programs document them", () => {
+test("writes labels, nested blocks and fields as Nomad, Consul and Vault document them", () => {
   const rules = {
     node: { policy: "read" },
     namespace: {
@@ -34,11 +34,11 @@ test("the order in which rules are written makes no difference", () => {
   );
 });
 
-test("what is absent is not written", () => {
+test("omits absent rules", () => {
   expect(policyText({ node: undefined, agent: { policy: "read" } }, LABELLED)).toBe('agent {\n  policy = "read"\n}\n');
 });
 
-test("an object with a single key stays what it is: written as JSON, Nomad takes a variable's rules for the namespace's", () => {
+test("keeps a single-key object nested: in JSON, Nomad would mistake a variable's rules for the namespace's", () => {
   const [namespace] = readPolicy(
     policyText(
       { namespace: { gvfx: { variables: { path: { "gvfx/tuning/api": { capabilities: ["read"] } } } } } },
@@ -59,7 +59,7 @@ test("an object with a single key stays what it is: written as JSON, Nomad takes
   });
 });
 
-test("every tree of rules reads back as it was", () => {
+test("every tree of rules survives a round trip", () => {
   const label = fc.stringMatching(/^[a-z][a-z0-9/*-]{0,12}$/);
   const fields = fc.dictionary(
     fc.constantFrom("policy", "capabilities"),
@@ -73,7 +73,7 @@ test("every tree of rules reads back as it was", () => {
   );
 });
 
-test("the reader refuses what it does not understand", () => {
+test("the parser refuses unknown syntax", () => {
   expect(() => readPolicy('key "a" {\n  policy = "read"\n}\nacl = "write"\n')).toThrow(/acl = "write"/);
   expect(() => readPolicy('key "a" {\n  policy: "read"\n}\n')).toThrow(/not understood/);
 });

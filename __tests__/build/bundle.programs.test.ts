@@ -59,7 +59,7 @@ const record = join(copy, "dist", "bundle", "main.json");
 const withCpu = (source: string, mhz: number): string =>
   source.replace("metrics: {},", `metrics: {}, resources: { api: { cpuMhz: ${mhz} } },`);
 
-test("an edit of a source is in the next output, and taking it back is too", () => {
+test("editing a source changes the next output, and reverting the edit restores it", () => {
   expect(synth()).toMatchObject({ status: 0, stderr: "" });
   const before = app();
   const file = join(copy, "environments", "production.ts");
@@ -80,7 +80,7 @@ test("comments, new files and moved ones leave the output alone", () => {
   expect(app()).toBe(before);
 });
 
-test("a bundle that was changed by hand is made anew", () => {
+test("a manually changed bundle is rebuilt", () => {
   const before = app();
   const sound = readFileSync(bundle, "utf8");
   writeFileSync(bundle, "process.exit(3);");
@@ -102,7 +102,7 @@ test("an unchanged tree is not bundled again, and one code cache is kept", () =>
   expect(files.filter((file) => /^main\..*\.cache$/.test(file))).toHaveLength(1);
 });
 
-test("a file that was written without a change is looked into once, and nothing is bundled again", () => {
+test("a file rewritten with the same content is read once, and causes no rebuild", () => {
   synth();
   const [before, recorded] = [statSync(bundle).mtimeMs, readFileSync(record, "utf8")];
   const file = join(copy, "environments", "production.ts");
@@ -115,7 +115,7 @@ test("a file that was written without a change is looked into once, and nothing 
   expect(readFileSync(record, "utf8")).toBe(after);
 });
 
-test("planted: an edit of the same size whose time of change is set back is seen all the same", () => {
+test("planted: detects an edit that keeps the size and the modification time", () => {
   const file = join(copy, "environments", "production.ts");
   const source = readFileSync(file, "utf8");
   writeFileSync(file, withCpu(source, 1234));
@@ -128,7 +128,7 @@ test("planted: an edit of the same size whose time of change is set back is seen
   writeFileSync(file, source);
 });
 
-test("a program of runtime/, which no bundle holds, makes the sources others all the same", () => {
+test("an edit in runtime/ changes the source hash, although no bundle contains the file", () => {
   const sources = () =>
     spawnSync("node", ["-p", 'require("./scripts/bundle.cjs").freshBundle("main.ts").sources'], {
       cwd: copy,
@@ -148,7 +148,7 @@ test.each(["scripts/command/json.ts", "scripts/build/lazy-archiver.cjs"])("an ed
   expect(synth().stdout).toBe("");
 });
 
-test("a wrong environment prints its errors, exits 1 and synthesizes nothing", () => {
+test("an invalid environment prints its errors, exits 1 and synthesizes nothing", () => {
   rmSync(join(copy, "cdktf.out"), { recursive: true });
   const file = join(copy, "environments", "production.ts");
   const source = readFileSync(file, "utf8");

@@ -6,27 +6,24 @@ import { runProcedure } from "../../scripts/procedure/runner";
 
 const listeners = () => process.listenerCount("SIGINT") + process.listenerCount("SIGTERM");
 
-test.each(["SIGINT", "SIGTERM"] as const)(
-  "%s asks the work for its end, once, and the process goes on",
-  async (signal) => {
-    const before = listeners();
-    const told = jest.fn();
-    const seen = await withInterruptSignal(async (asked) => {
-      process.emit(signal);
-      process.emit("SIGINT");
-      return asked.aborted;
-    }, told);
-    expect([seen, told.mock.calls.length, listeners()]).toEqual([true, 1, before]);
-  },
-);
+test.each(["SIGINT", "SIGTERM"] as const)("%s aborts the work once, and the process keeps running", async (signal) => {
+  const before = listeners();
+  const told = jest.fn();
+  const seen = await withInterruptSignal(async (asked) => {
+    process.emit(signal);
+    process.emit("SIGINT");
+    return asked.aborted;
+  }, told);
+  expect([seen, told.mock.calls.length, listeners()]).toEqual([true, 1, before]);
+});
 
-test("work that fails leaves no listener either", async () => {
+test("failed work leaves no listener either", async () => {
   const before = listeners();
   await expect(withInterruptSignal(() => Promise.reject(new Error("by itself")))).rejects.toThrow("by itself");
   expect(listeners()).toBe(before);
 });
 
-test("in steps: the one under way is brought to its end, no other begins, and the message says how to go on", async () => {
+test("with steps, the current one finishes, no other starts, and the message says how to resume", async () => {
   const said: string[] = [];
   const done: number[] = [];
   const steps = [1, 2, 3].map((step) => ({

@@ -73,7 +73,7 @@ test("another environment's HCL does not replace production's", () => {
   }
 });
 
-test("a reader that stops early, as head does, breaks nothing off", () => {
+test("a reader that closes the pipe early, as head does, does not abort the command", () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   try {
     const render = `node scripts/gvfx.mjs render --out ${out} | true`;
@@ -93,7 +93,7 @@ describe("bindings", () => {
   afterAll(() => rmSync(copy, { recursive: true }));
   const check = () => spawnSync("node", ["scripts/build/bindings.mjs", "--check"], { cwd: copy, encoding: "utf8" });
 
-  test("are what the committed schemas make", () => {
+  test("match the committed schemas", () => {
     expect(check().status).toBe(0);
   });
 
@@ -105,7 +105,7 @@ describe("bindings", () => {
     ],
     ["a file too many", (folder) => writeFileSync(join(folder, "tailscale", "stale.ts"), ""), "tailscale/stale.ts"],
     ["a file too few", (folder) => unlinkSync(join(folder, "tailscale", "acl", "index.ts")), "tailscale/acl/index.ts"],
-  ])("%s is found", (_name, plant, file) => {
+  ])("%s is detected", (_name, plant, file) => {
     rmSync(join(copy, "bindings"), { recursive: true });
     cpSync(join(root, "bindings"), join(copy, "bindings"), { recursive: true });
     plant(join(copy, "bindings"));

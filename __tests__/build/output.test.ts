@@ -24,13 +24,13 @@ test.each([
   ["Run gvfx doctor again: it is quick", "Run gvfx doctor again: it is quick"],
   ["Fix: npm run gvfx -- diff", "Fix: npm run gvfx -- diff"],
   ["[   2 s] stopped; go on: gvfx rotate gossip", "[   2 s] stopped; go on: npm run gvfx -- rotate gossip"],
-])("a command is named as it is typed here: %s", (text, typed) => {
+])("a command is printed as it must be typed here: %s", (text, typed) => {
   delete process.env.GVFX_ENV;
   for (const by of [writeStdout, writeStderr]) expect(said(by, text)).toBe(`${typed}\n`);
 });
 
 // A lab under another name has its own machines: its commands need the name too.
-test.each(["staging", "lab-legacy-on-server-1"])("with the environment that was asked for: %s", (name) => {
+test.each(["staging", "lab-legacy-on-server-1"])("includes the selected environment: %s", (name) => {
   process.env.GVFX_ENV = name;
   expect(said(writeStderr, "see: gvfx doctor (gvfx lab status)")).toBe(
     `see: GVFX_ENV=${name} npm run gvfx -- doctor (GVFX_ENV=${name} npm run gvfx -- lab status)\n`,
@@ -38,14 +38,14 @@ test.each(["staging", "lab-legacy-on-server-1"])("with the environment that was 
 });
 
 test.each([{ mend: "see: gvfx doctor" }, [{ mend: "(gvfx why)" }], ["see: gvfx doctor"], {}, []])(
-  "JSON is for programs, and stays as it is: %j",
+  "leaves JSON unchanged: %j",
   (value) => {
     for (const indent of [0, 2])
       expect(said(writeStdout, JSON.stringify(value, null, indent))).toBe(`${JSON.stringify(value, null, indent)}\n`);
   },
 );
 
-describe("a reason is told a sentence a line", () => {
+describe("a reason is printed one sentence per line", () => {
   const why = "Stopped: the legacy host does not reach http://100.64.0.11:3210, which is to be its CONVEX_URL.";
   test.each([
     ["a long one", `${why} See on that host: curl it`, `${why}\n  See on that host: curl it`],

@@ -59,7 +59,7 @@ test("the package holds no tests and no CI configuration", () => {
   expect(files.filter((file) => /__tests__|\.test\.|\.snap$|^jest\.|^\.(ci|github)/.test(file))).toEqual([]);
 });
 
-test("gvfx can be run, and says its version", () => {
+test("gvfx runs and prints its version", () => {
   expect(statSync(join(installed, "scripts/gvfx.mjs")).mode & 0o777).toBe(statSync("scripts/gvfx.mjs").mode & 0o777);
   expect(gvfx(["--version"])).toEqual({ status: 0, stdout: `${version}\n`, stderr: "" });
 });
@@ -72,7 +72,7 @@ test.each([
   expect([status, stdout.split("\n")[0]]).toEqual([0, expect.stringMatching(` ${environment}$`)]);
 });
 
-test.each(["lab status", "docs", "drill clean"])("what needs the checkout says so: gvfx %s", (typed) => {
+test.each(["lab status", "docs", "drill clean"])("a command that needs the checkout reports that: gvfx %s", (typed) => {
   const { status, stderr } = gvfx(typed.split(" "));
   expect([status, stderr.split("\n")]).toEqual([
     1,

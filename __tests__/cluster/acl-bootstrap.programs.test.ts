@@ -58,29 +58,29 @@ async function bootstrap(answers: readonly (number | "cut")[], known: () => bool
   return { ...run, bodies, tokens, calls: call };
 }
 
-test("hands over the secret once, and knows that it works", async () => {
+test("submits the secret once, and verifies it", async () => {
   const run = await bootstrap([200], () => true);
   expect([run.status, run.output]).toEqual([0, ""]);
   expect(run.bodies.map((body) => JSON.parse(body) as unknown)).toEqual([{ BootstrapSecret: SECRET }]);
   expect(run.tokens).toEqual([SECRET]);
 });
 
-test("a fresh server cuts its first connection and has no leader for a while: tried again", async () => {
+test("retries while a new server drops the first connection and has no leader", async () => {
   const run = await bootstrap(["cut", 500, 200], () => true);
   expect([run.status, run.calls]).toEqual([0, 3]);
 });
 
-test("already done with this secret is done", async () => {
+test("succeeds if already bootstrapped with this secret", async () => {
   expect((await bootstrap([400], () => true)).status).toBe(0);
 });
 
-test("already done with another secret stops, and says how to go on", async () => {
+test("fails if already bootstrapped with another secret, and says how to proceed", async () => {
   const run = await bootstrap([400], () => false);
   expect(run.status).toBe(1);
   expect(run.output).toMatch(/acl-bootstrap-reset/);
 });
 
-test("a cluster that never answers stops after its patience, with the last answer", async () => {
+test("times out on an unresponsive cluster, and reports the last response", async () => {
   const run = await bootstrap([500], () => false, 1);
   expect(run.status).toBe(1);
   expect(run.output).toMatch(/ 1 s .*http:\S+ .*500/);
@@ -99,7 +99,7 @@ describe("in Terraform", () => {
       expect(acl.managementToken.split("-")).toHaveLength(5);
     });
 
-  test("the secret is cut from random bytes, which no plan shows, and is sensitive all the way", () => {
+  test("the secret is derived from random bytes, which no plan shows, and stays sensitive throughout", () => {
     const { resource, text } = build(true);
     expect(Object.keys(resource)).toEqual(["random_bytes", "terraform_data"]);
     const { triggers_replace, provisioner } = one(resource, "terraform_data", "acl_bootstrap") as {
@@ -116,7 +116,7 @@ describe("in Terraform", () => {
     expect(text).not.toContain("random_uuid");
   });
 
-  test.each([true, false])("protect = %s is the secret's prevent_destroy", (protect) => {
+  test.each([true, false])("protect = %s sets the secret's prevent_destroy", (protect) => {
     expect(one(build(protect).resource, "random_bytes", "acl_secret").lifecycle).toEqual({ prevent_destroy: protect });
   });
 });

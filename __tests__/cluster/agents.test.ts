@@ -118,7 +118,7 @@ test("Nomad on the data node", () => {
   });
 });
 
-test("both app nodes declare the same volumes: the data plane moves when foundation cannot reach the node that it leaves; what is empty there, the jobs refuse", () => {
+test("both app nodes declare the same volumes, so the data plane can leave an unreachable node; the jobs refuse empty ones", () => {
   const volumes = (node: Parameters<typeof nomadAgentConfig>[1]): unknown =>
     (nomadAgentConfig(env, node, all).client as unknown as Client).host_volume;
   expect(volumes(server2)).toEqual(volumes(server1));
@@ -127,7 +127,7 @@ test("both app nodes declare the same volumes: the data plane moves when foundat
   );
 });
 
-test("the witness votes and runs nothing: no client, no driver, no file of Vault's", () => {
+test("the witness only votes: no client, no driver, no Vault file", () => {
   const config = nomadAgentConfig(env, witness, all);
   expect(config.client).toEqual({ enabled: false });
   expect(config).not.toHaveProperty("plugin");
@@ -181,7 +181,7 @@ test("Consul on a node", () => {
   });
 });
 
-test("Consul's TLS follows the servers': none without https, a certificate from them where they demand one", () => {
+test("Consul's TLS matches the servers': none without https, and a certificate from them if they require one", () => {
   expect(
     consulAgentConfig(
       existing((input) => {
@@ -227,7 +227,7 @@ test("units wait for the tailnet's address, name their files, and require nothin
 describe("a bundle", () => {
   const files = nodeBundle(env, server1, all, secretsOf(server1));
 
-  test("keeps secrets in files that root, or the agent's own user, reads", () => {
+  test("keeps secrets in files that only root or the agent's user can read", () => {
     for (const file of files) {
       expect([file.path, file.content.includes("SECRET")]).toEqual([file.path, file.sensitive]);
       if (file.sensitive) expect([file.path, file.mode.endsWith("0")]).toEqual([file.path, true]);
@@ -240,13 +240,13 @@ describe("a bundle", () => {
     ]);
   });
 
-  test("is refused when a file could be taken for the next one", () => {
+  test("is refused when a file's content could be mistaken for the next file", () => {
     expect(() => bundleText([{ ...files[0], content: "a\n@@file nomad 0600 root /etc/passwd\n" }])).toThrow(
       /consul\.service .*"@@file"/,
     );
   });
 
-  test("is refused when Terraform would evaluate what is meant for the node", () => {
+  test("is refused when Terraform would interpolate text that is meant for the node", () => {
     expect(() => bundleText([{ ...files[0], content: "path ${HOME}\n" }])).toThrow(/"\$\{HOME\}/);
   });
 });

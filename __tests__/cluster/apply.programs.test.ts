@@ -34,7 +34,7 @@ describe("first start", () => {
     expect(node.read("etc/consul.d/agent-ca.pem")).toBe("CONSUL AUTHORITY\n");
   });
 
-  test.concurrent("makes the folders of every volume on both app nodes: the data plane may move", async () => {
+  test.concurrent("creates every volume's folder on both app nodes, because the data plane may move", async () => {
     const [data, other] = [double("server-1"), double("server-2")];
     expect([(await data.run("start")).status, (await other.run("start")).status]).toEqual([0, 0]);
     const volumes = (node: NodeDouble) =>
@@ -44,21 +44,21 @@ describe("first start", () => {
     );
   });
 
-  test.concurrent("a first start that went wrong is done again: nobody is in a cluster yet", async () => {
+  test.concurrent("repeats a failed first start, because no cluster has formed yet", async () => {
     const node = double();
     await node.run("start");
     const { status, restarts } = await node.run("start", newConfig);
     expect([status, restarts]).toEqual([0, ["nomad"]]);
   });
 
-  test.concurrent("a server that stopped is started at once, into the cluster that runs without it", async () => {
+  test.concurrent("starts a stopped server immediately, to rejoin the running cluster", async () => {
     const node = await double().settled();
     node.unset("active.nomad");
     const { status, restarts } = await node.run("start");
     expect([status, restarts]).toEqual([0, ["nomad"]]);
   });
 
-  test.concurrent("one that dies after its start is reported there, with where to look", async () => {
+  test.concurrent("reports a server that dies after starting, and what to check", async () => {
     const node = double();
     node.set("broken.nomad");
     const { status, stderr } = await node.run("start");
@@ -68,7 +68,7 @@ describe("first start", () => {
 });
 
 describe("a running server", () => {
-  test.concurrent("leaves a change to its turn", async () => {
+  test.concurrent("defers a change until its turn", async () => {
     const node = await double().settled();
     const { status, restarts } = await node.run("start", newConfig);
     expect([status, restarts]).toEqual([0, []]);
@@ -86,14 +86,14 @@ describe("a running server", () => {
     ["Nomad's configuration", newConfig, ["nomad"]],
     ["a renewed certificate", newCertificate, ["nomad"]],
     ["Consul's configuration", newConsulConfig, ["consul"]],
-  ])("%s restarts only what reads it", async (_, edit, expected) => {
+  ])("%s restarts only the agents that read it", async (_, edit, expected) => {
     const node = await double().settled();
     const { status, restarts } = await node.run("turn", edit);
     expect([status, restarts]).toEqual([0, expected]);
     expect((await node.run("turn", edit)).restarts).toEqual([]);
   });
 
-  test.concurrent("a file that was changed on the node is put back", async () => {
+  test.concurrent("restores a file that was changed on the node", async () => {
     const node = await double().settled();
     node.write("etc/nomad.d/agent.json", "{}\n");
     expect((await node.run("turn")).restarts).toEqual(["nomad"]);
@@ -132,7 +132,7 @@ describe("a restart is refused while the cluster could not lose this server", ()
     expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
   });
 
-  test.concurrent("but not for a server that takes no part: it cannot be missed", async () => {
+  test.concurrent("allows it for a server that is not participating, which the quorum does not need", async () => {
     const node = await double().settled();
     node.unset("peers.100.64.0.11");
     node.unset("healthy.100.64.0.12");
@@ -141,7 +141,7 @@ describe("a restart is refused while the cluster could not lose this server", ()
   });
 });
 
-test.concurrent("a turn ends with a failure when the cluster does not become whole", async () => {
+test.concurrent("a turn fails when the cluster does not become healthy", async () => {
   const node = await double().settled();
   node.set("tolerance", "0");
   const { status, stderr } = await node.run("turn");
@@ -150,7 +150,7 @@ test.concurrent("a turn ends with a failure when the cluster does not become who
 });
 
 test.concurrent(
-  "a turn ends with a failure when Consul does not find the server healthy: JWKS would not be found",
+  "a turn fails when Consul reports the server unhealthy, because JWKS would be unreachable",
   async () => {
     const node = await double().settled();
     node.unset("consul");
@@ -169,18 +169,15 @@ test.concurrent("a Consul agent that does not join stops the turn before Nomad i
 });
 
 describe("programs", () => {
-  test.concurrent(
-    "another version is downloaded, checked and put in place; only then is the agent restarted",
-    async () => {
-      const node = await double().settled();
-      node.set("downloads");
-      node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
-      const { status, log, restarts } = await node.run("turn", newConfig);
-      expect([status, restarts]).toEqual([0, ["nomad"]]);
-      expect(log[0]).toBe("download https://releases.hashicorp.com/nomad/2.0.5/nomad_2.0.5_linux_amd64.zip");
-      expect(node.read("usr/local/bin/nomad")).toBe(NOMAD_PROGRAM);
-    },
-  );
+  test.concurrent("another version is downloaded, verified and installed before the agent restarts", async () => {
+    const node = await double().settled();
+    node.set("downloads");
+    node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
+    const { status, log, restarts } = await node.run("turn", newConfig);
+    expect([status, restarts]).toEqual([0, ["nomad"]]);
+    expect(log[0]).toBe("download https://releases.hashicorp.com/nomad/2.0.5/nomad_2.0.5_linux_amd64.zip");
+    expect(node.read("usr/local/bin/nomad")).toBe(NOMAD_PROGRAM);
+  });
 
   test.concurrent("an archive with another checksum changes nothing and is deleted", async () => {
     const node = await double().settled();
@@ -194,7 +191,7 @@ describe("programs", () => {
     expect(node.read("usr/local/bin/nomad")).toContain("2.0.4");
   });
 
-  test.concurrent("a node without a way out is told where to put the archive", async () => {
+  test.concurrent("without internet access, the message says where to put the archive", async () => {
     const node = double();
     node.write("usr/local/bin/nomad", "", 0o755);
     expect((await node.run("start")).stderr).toMatch(/\/var\/cache\/gvfx-rollout\/nomad_2\.0\.5\.zip/);
@@ -204,7 +201,7 @@ describe("programs", () => {
 });
 
 describe("Consul's gossip key", () => {
-  test.concurrent("missing: nothing is changed, and the message has the command that brings it", async () => {
+  test.concurrent("if missing, nothing changes, and the message gives the command that installs it", async () => {
     const node = double("witness");
     node.delete("etc/consul.d/gossip.key");
     const { status, restarts, stderr } = await node.run("start");
@@ -212,7 +209,7 @@ describe("Consul's gossip key", () => {
     expect(stderr).toMatch(/ssh OTHER sudo cat .*gossip\.key \| ssh THIS/);
   });
 
-  test.concurrent.each(["", "not a key", "c2hvcnQ="])("%j is none: nothing is changed", async (content) => {
+  test.concurrent.each(["", "not a key", "c2hvcnQ="])("%j is invalid, and nothing changes", async (content) => {
     const node = double();
     node.write("etc/consul.d/gossip.key", content);
     const { status, restarts, stderr } = await node.run("start");
@@ -221,7 +218,7 @@ describe("Consul's gossip key", () => {
   });
 });
 
-test.concurrent("a restarted server must stay well for as long as autopilot takes to count it", async () => {
+test.concurrent("a restarted server must stay healthy for autopilot's stabilization time", async () => {
   const node = await double().settled();
   const before = Date.now();
   expect((await node.run("turn", newConfig, { stable: Duration.seconds(2) })).status).toBe(0);

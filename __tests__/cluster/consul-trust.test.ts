@@ -33,7 +33,7 @@ test("runs again for another machine, and carries no content of the files", () =
   });
 });
 
-describe("the copy", () => {
+describe("copying the files", () => {
   const root = mkdtempSync(join(tmpdir(), "trust-"));
   afterAll(() => rmSync(root, { recursive: true }));
 
@@ -81,7 +81,7 @@ exec sh "${root}/command"`,
   };
   const received = join(root, "root@three/etc/consul.d/gossip.key");
 
-  test("nobody has the file: the message names it and who was asked", () => {
+  test("when no node has the file, the message names it and the nodes that were checked", () => {
     mkdirSync(join(root, "root@three"));
     const { status, output } = run();
     expect(status).toBe(1);
@@ -89,7 +89,7 @@ exec sh "${root}/command"`,
     expect(existsSync(received)).toBe(false);
   });
 
-  test("the first node that has the file gives it; it is in nobody's arguments and in no output", () => {
+  test("copies from the first node that has the file, without exposing it in arguments or output", () => {
     file("deploy@two", "SECRET-GOSSIP=\n");
     const { status, output, arguments: passed } = run();
     expect([status, output]).toEqual([0, "witness has /etc/consul.d/gossip.key\n"]);
@@ -98,7 +98,7 @@ exec sh "${root}/command"`,
     expect(output + passed).not.toContain("SECRET");
   });
 
-  test("every connection is checked against the pinned keys, and asks nobody anything", () => {
+  test("every connection is checked against the pinned keys, and never prompts", () => {
     const { arguments: passed } = run();
     for (const line of passed
       .trim()
@@ -111,7 +111,7 @@ exec sh "${root}/command"`,
     expect(readFileSync(join(root, "known"), "utf8")).toBe("server-1 key-1\nserver-2 key-2\nwitness key-3\n");
   });
 
-  test("a machine that does not take it in five minutes is reported", () => {
+  test("reports a machine that does not accept the file within five minutes", () => {
     rmSync(join(root, "root@three"), { recursive: true });
     const { status, output, arguments: passed } = run();
     expect(status).toBe(1);

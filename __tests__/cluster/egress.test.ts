@@ -33,7 +33,7 @@ function files(env: Environment, node: "server1" | "witness"): Readonly<Record<s
   );
 }
 
-test("without exit nodes a node is given nothing, and every task has the engine's own network", () => {
+test("without exit nodes a node gets no egress files, and every task uses Docker's default network", () => {
   for (const env of [existing(), withEgress({ exitNodes: undefined })]) {
     expect([files(env, "server1"), files(env, "witness")]).toEqual([{}, {}]);
     expect(JSON.stringify(renderJob(workerJob(env, UNPINNED_IMAGES)))).not.toContain("network_mode");
@@ -41,7 +41,7 @@ test("without exit nodes a node is given nothing, and every task has the engine'
   expect(files(withEgress({ exitNodes: [OTHER] }), "witness")).toEqual({});
 });
 
-test("worker and API leave by it, and nothing else", () => {
+test("only the worker and the API use the exit node", () => {
   const env = withEgress();
   const networks = [workerJob, apiJob, frontendJob, rlServiceJob].map(
     (job) => renderJob(job(env, UNPINNED_IMAGES)).TaskGroups[0].Tasks[0].Config.network_mode,

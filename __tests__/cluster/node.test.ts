@@ -1,7 +1,7 @@
 import { clusterNodes, rolloutOrder } from "../../constructs/cluster/node";
 import { cluster, environment, existing, WITNESS_KEY } from "./cluster";
 
-test("three voters: two app nodes and the witness, with where SSH reaches each", () => {
+test("three voters: two app nodes and the witness, each with its SSH address", () => {
   const { all } = cluster(
     existing((input) => {
       input.nodes[1].ssh.host = "127.0.0.1";
@@ -17,16 +17,16 @@ test("three voters: two app nodes and the witness, with where SSH reaches each",
   ]);
 });
 
-test("what Vultr made takes the place of what the environment leaves out", () => {
+test("Vultr's values fill in those that the environment omits", () => {
   const witness = clusterNodes(environment(), { address: "${made.address}", hostKey: WITNESS_KEY })[2];
   expect(witness).toMatchObject({ address: "${made.address}", ssh: { host: "${made.address}", hostKey: WITNESS_KEY } });
 });
 
-test("a witness that is neither made nor named is refused: two servers stop when one is lost", () => {
+test("refuses a witness that is neither created nor configured: two servers lose quorum when one fails", () => {
   expect(() => clusterNodes(environment())).toThrow(/"witness"/);
 });
 
-test("the witness takes a change first, the data node last, wherever the data is", () => {
+test("the witness is updated first and the data node last, whichever node has the data", () => {
   const order = (node: string) =>
     rolloutOrder(
       cluster(

@@ -23,7 +23,7 @@ function pki({ env, all }: Cluster, protect = true, rotation: Rotation = FIRST_G
 const example = cluster();
 const { resource } = pki(example);
 
-test("a node's certificate carries every name it is met under", () => {
+test("a node's certificate lists every name that clients use for it", () => {
   expect(certificateNames(example.server1, "global", "consul")).toEqual({
     dns: [
       "server.global.nomad",
@@ -50,7 +50,7 @@ test("the witness cannot pass as a client, and its address may still be unknown"
   expect(names.ips).toContain("${made.address}");
 });
 
-test("certificates end, and are renewed before, as the environment says", () => {
+test("certificates expire and are renewed as the environment specifies", () => {
   for (const node of example.all) {
     expect(one(resource, "tls_locally_signed_cert", `pki_${node.name}-certificate`)).toMatchObject({
       validity_period_hours: 365 * 24,
@@ -68,7 +68,7 @@ test("the gossip key is 32 bytes", () => {
   expect(one(resource, "random_bytes", "pki_gossip").length).toBe(32);
 });
 
-test.each([true, false])("protect = %s: what every node would have to be given anew", (protect) => {
+test.each([true, false])("protect = %s sets prevent_destroy on the CA and the gossip key", (protect) => {
   const made = pki(example, protect).resource;
   for (const [type, id] of [
     ["tls_private_key", "pki_ca-key"],
@@ -79,7 +79,7 @@ test.each([true, false])("protect = %s: what every node would have to be given a
   }
 });
 
-describe("while authority and gossip key are rotated", () => {
+describe("while the CA and the gossip key are rotated", () => {
   const two = (used: number): Rotation => ({
     authority: { accepted: [1, 2], used },
     gossipKey: { accepted: [1, 2], used },
@@ -90,7 +90,7 @@ describe("while authority and gossip key are rotated", () => {
     one(pki(example, true, rotation).resource, "tls_locally_signed_cert", "pki_server-1-certificate")
       .ca_private_key_pem;
 
-  test("what was there keeps its names, and what is next has its own", () => {
+  test("existing resources keep their names, and the next generation has its own", () => {
     const types = ["tls_private_key", "tls_self_signed_cert", "random_bytes"] as const;
     const before = pki(example).resource;
     const during = pki(example, true, two(1)).resource;
@@ -99,13 +99,13 @@ describe("while authority and gossip key are rotated", () => {
     expect(types.map((type) => Object.keys(during[type]).length - Object.keys(before[type]).length)).toEqual([1, 1, 1]);
   });
 
-  test("certificates are signed by the authority that is used", () => {
+  test("certificates are signed by the active CA", () => {
     expect(signedBy(FIRST_GENERATIONS)).toEqual(keyOf("pki_ca-key_"));
     expect(signedBy(two(1))).toEqual(keyOf("pki_ca-key_"));
     expect(signedBy(two(2))).toEqual(keyOf("pki_ca-key-2_"));
   });
 
-  test("every node accepts both authorities and both keys; a deploy knows the servers by what was there before it", () => {
+  test("every node accepts both CAs and both keys; a deploy verifies the servers with the CA that preceded it", () => {
     const seen = [1, 2].map((used) => {
       let made: ClusterPki | undefined;
       synthesize(

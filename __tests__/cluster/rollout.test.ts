@@ -47,7 +47,7 @@ const { steps, locals } = rollout(example);
 const waitsFor = (step: Step): string[] =>
   (step.depends_on ?? []).map((id) => /^terraform_data\.nodes_(.*)_[0-9A-F]{8}$/.exec(id)![1]).sort();
 
-test("every node is started at once, then the running ones take their turn one after the other", () => {
+test("all nodes start in parallel, then running nodes are updated one at a time", () => {
   expect(Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, waitsFor(step)]))).toEqual({
     "start-server-1": [],
     "start-server-2": [],
@@ -58,7 +58,7 @@ test("every node is started at once, then the running ones take their turn one a
   });
 });
 
-test("the quorum is the last turn, also with the data on server-2", () => {
+test("the quorum dependency is the last node's turn, also with the data on server-2", () => {
   const { env, all } = cluster(
     existing((input) => {
       input.dataPlane.node = "server-2";
@@ -73,7 +73,7 @@ test("the quorum is the last turn, also with the data on server-2", () => {
   ]);
 });
 
-test("each connection is made to a pinned host key, with the agent's keys, and runs where no other user reaches", () => {
+test("each connection pins the host key, uses the SSH agent, and runs in a folder that other users cannot access", () => {
   const keys: Record<string, string> = Object.fromEntries(example.all.map(({ name, ssh }) => [name, ssh.hostKey]));
   for (const [name, step] of Object.entries(steps)) {
     const connections = step.provisioner.map((p) => Object.values(p)[0].connection);
@@ -90,7 +90,7 @@ test("each connection is made to a pinned host key, with the agent's keys, and r
   }
 });
 
-test("a private key, where one is given, takes the agent's place", () => {
+test("a configured private key replaces the SSH agent", () => {
   for (const step of Object.values(rollout(example, '${file("key")}').steps)) {
     for (const p of step.provisioner)
       expect(Object.values(p)[0].connection).toMatchObject({ agent: "false", private_key: '${file("key")}' });
@@ -102,7 +102,7 @@ test("a node without a host key is refused: any server that answered would get t
   expect(() => sshConnection(node, { scriptPath: "./x" })).toThrow(/server-1 .*100\.64\.0\.11/);
 });
 
-test("the folder that takes the keys is made for its owner alone, before they are sent", () => {
+test("the folder for the keys is made private before they are sent", () => {
   for (const step of Object.values(steps)) {
     const [folder, delivery, apply] = step.provisioner;
     expect(folder["remote-exec"].inline).toEqual(["#!/bin/sh\numask 077; rm -rf .gvfx-rollout; mkdir .gvfx-rollout"]);
@@ -112,7 +112,7 @@ test("the folder that takes the keys is made for its owner alone, before they ar
   }
 });
 
-test("the state is given hashes: of a bundle no more than that", () => {
+test("the state holds only hashes, never a bundle", () => {
   for (const step of Object.values(steps)) {
     expect(step.triggers_replace).toEqual({
       bundle: expect.stringMatching(/^\$\{nonsensitive\(sha256\(local\.nodes_bundle-[\w-]+\)\)\}$/),
@@ -123,7 +123,7 @@ test("the state is given hashes: of a bundle no more than that", () => {
   }
 });
 
-test("no secret is in what a run prints: Terraform hides the output of a command that holds one", () => {
+test("no secret appears in a run's output: Terraform hides the output of a command that contains one", () => {
   const printed = Object.entries(locals).filter(([name]) => !name.startsWith("nodes_bundle-"));
   expect(printed).toHaveLength(4);
   for (const [, text] of printed) expect(text).not.toContain("SECRET");
@@ -131,11 +131,11 @@ test("no secret is in what a run prints: Terraform hides the output of a command
     expect(JSON.stringify([step.provisioner[0], step.provisioner[2], step.triggers_replace])).not.toContain("SECRET");
 });
 
-test("the same environment gives the same text, twice", () => {
+test("the output is deterministic", () => {
   expect(rollout(example).text).toBe(rollout(cluster()).text);
 });
 
-test("a witness that Vultr makes: its address and key run through every part as expressions", () => {
+test("the address and key of a witness created at Vultr are passed everywhere as expressions", () => {
   const env = environment();
   const all = clusterNodes(env, {
     address: Token.asString(ref("terraform_data.address.output")),

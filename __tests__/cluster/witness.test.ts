@@ -14,7 +14,7 @@ function witness(edit?: (input: EnvironmentInput) => void) {
 const made = witness();
 const instance = one(made.resource, "vultr_instance", "witness_instance");
 
-test("the public side admits Tailscale on both protocols of the internet, and no TCP", () => {
+test("the public firewall admits Tailscale over IPv4 and IPv6, and no TCP", () => {
   const rules = Object.values(made.resource.vultr_firewall_rule);
   expect(
     rules.map(({ protocol, port, ip_type, subnet, subnet_size }) => [protocol, port, ip_type, subnet, subnet_size]),
@@ -25,7 +25,7 @@ test("the public side admits Tailscale on both protocols of the internet, and no
   expect(instance.firewall_group_id).toMatch(/^\$\{vultr_firewall_group\.witness_firewall_\w+\.id\}$/);
 });
 
-test("rules that others add to it are counted, once its own are there", () => {
+test("a postcondition detects firewall rules that others add", () => {
   const admitted = one(made.data, "vultr_firewall_group", "witness_admitted");
   expect(admitted.filter).toEqual([
     { name: "id", values: [expect.stringMatching(/^\$\{vultr_firewall_group\.witness_firewall_\w+\.id\}$/)] },
@@ -36,7 +36,7 @@ test("rules that others add to it are counted, once its own are there", () => {
   });
 });
 
-test("the machine is what the environment asks for, and never made anew for another auth key", () => {
+test("the machine matches the environment, and is not recreated for a new auth key", () => {
   expect(instance).toMatchObject({
     plan: "vc2-1c-2gb",
     region: "fra",
@@ -53,7 +53,7 @@ test("the machine is what the environment asks for, and never made anew for anot
   ]);
 });
 
-test("its secrets are expressions, each within one JSON text", () => {
+test("its secrets are expressions, each inside one JSON string", () => {
   const userData = instance.user_data as string;
   expect(userData.startsWith("#cloud-config\n")).toBe(true);
   expect(userData).toMatch(
@@ -97,13 +97,13 @@ describe("first boot", () => {
     expect(contents).toHaveLength(4);
   });
 
-  test("the script is one that a shell accepts, and prints no secret", () => {
+  test("the script is valid shell, and prints no secret", () => {
     expect(spawnSync("/bin/sh", ["-n"], { input: script }).status).toBe(0);
     expect(script).not.toMatch(/set -\w*x/);
     expect(script).not.toContain("tskey-auth-secret");
   });
 
-  test("closes the public side before it joins, and installs exact versions with their sums", () => {
+  test("closes the public interface before joining, and installs exact versions with checksums", () => {
     const at = (text: string): number => {
       expect(script).toContain(text);
       return script.indexOf(text);
@@ -119,11 +119,11 @@ describe("first boot", () => {
     at(`program_ready consul '${consul.version}' '${consul.url}' '${consul.sha256}'\nprogram_place consul`);
   });
 
-  test("no TCP port is opened by name", () => {
+  test("no rule opens a TCP port", () => {
     expect(script.match(/^ufw allow .*$/gm)).toEqual(["ufw allow in on tailscale0", "ufw allow 41641/udp"]);
   });
 
-  test("SSH knows keys only, and the one host key that is pinned", () => {
+  test("SSH accepts only keys, and presents only the pinned host key", () => {
     const sshd = contents.find((text) => text.includes("HostKey"))!;
     expect(sshd).toBe(
       "Port 22\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin prohibit-password\nHostKey /etc/ssh/ssh_host_ed25519_key\n",
@@ -138,7 +138,7 @@ describe("first boot", () => {
     );
   });
 
-  test("another user than root may become root, as delivering a bundle needs", () => {
+  test("a non-root user may become root, which delivering a bundle requires", () => {
     expect(userData).not.toContain("NOPASSWD");
     expect(cloudInit({ ...boot, user: "deploy" })).toContain(
       '  - name: "deploy"\n    lock_passwd: true\n    shell: /bin/bash\n    ssh_authorized_keys: ["ssh-ed25519 AAAA operator"]\n    sudo: "ALL=(ALL) NOPASSWD:ALL"\n',

@@ -24,7 +24,7 @@ async function run(handler: Handler<[]>, args: string[] = [], manners: CommandOp
   return { status: process.exitCode, written: written.join("\n"), complained: complained.join("\n") };
 }
 
-test("an answer is for people, or with --json for programs; what is done meanwhile is then silent", async () => {
+test("prints the result as text, or with --json as JSON without progress messages", async () => {
   const handler: Handler<[]> = ({ env, printResult, say }) => {
     say("looks");
     printResult({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
@@ -34,7 +34,7 @@ test("an answer is for people, or with --json for programs; what is done meanwhi
   expect([JSON.parse(written), complained]).toEqual([{ environment: "production", names: ["a"] }, ""]);
 });
 
-test("statuses: what it says itself, what was refused, what could not be done", async () => {
+test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", async () => {
   const failing = (error: Error) => (): never => {
     throw error;
   };
@@ -44,7 +44,7 @@ test("statuses: what it says itself, what was refused, what could not be done", 
   expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
 });
 
-test("an interrupt: heard at once, and told as what it left", async () => {
+test("an interrupt is acknowledged immediately, and its outcome is reported", async () => {
   const interrupt = { notice: () => "stops at the next safe point", result: "nothing was changed" };
   const seen = await run(
     async ({ signal }) => {
@@ -61,7 +61,7 @@ test("an interrupt: heard at once, and told as what it left", async () => {
   });
 });
 
-test("what could not be done ends with 2, but for commands that were released otherwise", () => {
+test("errors exit with 2, except in commands that were released with 1", () => {
   const ofOne: string[] = [];
   const walk = (command: Command): void => {
     if (command.commands.length === 0 && readExitCodes(command).onError === 1)
@@ -74,7 +74,7 @@ test("what could not be done ends with 2, but for commands that were released ot
   );
 });
 
-test("a command that Node leaves before its end has failed; one that has ended has not", async () => {
+test("a command fails if Node exits before it finishes, and only then", async () => {
   const said: string[] = [];
   void runToCompletion(new Promise(() => undefined), (text) => void said.push(text));
   process.emit("beforeExit", 0);

@@ -10,7 +10,7 @@ function written(isTTY: boolean): {
   return { text: () => out, progress, later: (ms) => void (now += ms) };
 }
 
-test("into a log: a line as a step begins, one at most every five seconds, one as it ends", () => {
+test("in a log: one line when a step starts, at most one every five seconds, and one when it ends", () => {
   const { text, progress, later } = written(false);
   const step = progress.step("checking", 1_000);
   for (let i = 0; i < 10; i++) {
@@ -27,7 +27,7 @@ test("into a log: a line as a step begins, one at most every five seconds, one a
   );
 });
 
-test("at a terminal: one living line for all steps, within its width, drawn at most ten times a second", () => {
+test("on a terminal: one live line for all steps, within its width, redrawn at most ten times a second", () => {
   const { text, progress, later } = written(true);
   const [one, two] = [progress.step("hashing", 100), progress.step("a long name ".repeat(10))];
   const before = text().length;

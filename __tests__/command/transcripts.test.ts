@@ -27,11 +27,11 @@ test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))("gvfx %s", (
   expect(existsSync(transcriptOf(name))).toBe(true);
 });
 
-test("what has none is a command", () => {
+test("every exempt name is an existing command", () => {
   expect(names).toEqual(expect.arrayContaining([...OF_REAL_MACHINES]));
 });
 
-test("every scene is of a test that there is", () => {
+test("every scene belongs to an existing test", () => {
   const root = join(__dirname, "..");
   const tests = readdirSync(root, { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".test.ts"))

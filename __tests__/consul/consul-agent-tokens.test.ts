@@ -32,7 +32,7 @@ test.each(NODES)("DNS on %s reads nodes and services, and nothing more", (node) 
   ]);
 });
 
-test.each(NODES)("the Nomad agent of %s asks its own Consul agent only", (node) => {
+test.each(NODES)("the Nomad agent of %s queries only its own Consul agent", (node) => {
   expect(labelled(policy(`${node}-nomad`), "agent", "policy")).toEqual({ [node]: "read" });
   expect(labelled(policy(`${node}-nomad`), "node", "policy")).toEqual({ [node]: "read" });
 });
@@ -44,7 +44,7 @@ test("the witness registers a server and no allocation's service", () => {
   );
 });
 
-test("no token has an end, and none is shared between nodes", () => {
+test("no token expires, and none is shared between nodes", () => {
   for (const token of all(resource, "consul_acl_token")) expect(token).not.toHaveProperty("expiration_time");
   const used = all(resource, "consul_acl_token").flatMap((token) => token.policies as string[]);
   expect(new Set(used).size).toBe(used.length);
@@ -55,12 +55,12 @@ describe("tokensFor", () => {
   new ConsulProvider(stack, "consul");
   const tokens = new ConsulAgentTokens(stack, "agents", { appNodes: ["server-1"], witness: "witness" });
 
-  test("a node's three tokens are three", () => {
+  test("returns three distinct tokens for a node", () => {
     const { agent, dns, nomad } = tokens.tokensFor("witness");
     expect(new Set([agent, dns, nomad]).size).toBe(3);
   });
 
-  test("a node that there is not", () => {
+  test("refuses an unknown node", () => {
     expect(() => tokens.tokensFor("server-9")).toThrow(
       'there are no Consul tokens for node "server-9": its agents could not register; use one of server-1, witness',
     );

@@ -27,7 +27,7 @@ const everyPolicy = {
 describe("login", () => {
   const login = named(resource, "consul_acl_auth_method", "nomad-workloads");
 
-  test("fetches keys by the name of every healthy server, trusts Nomad's authority, and is not destroyed", () => {
+  test("fetches keys through the DNS name of the healthy servers, trusts Nomad's CA, and is not destroyed", () => {
     expect(login).toMatchObject({
       type: "jwt",
       token_locality: "local",
@@ -47,7 +47,7 @@ describe("login", () => {
     ).not.toContain("JWKSCACert");
   });
 
-  test("its tokens have no end: Nomad logs in once per allocation and never renews", () => {
+  test("its tokens never expire: Nomad logs in once per allocation and never renews", () => {
     expect(login).not.toHaveProperty("max_token_ttl");
   });
 });
@@ -67,7 +67,7 @@ describe("jobs", () => {
     });
   });
 
-  test("no rule binds anybody else, and no two bind the same role", () => {
+  test("no rule binds any other job, and no two bind the same role", () => {
     const bindings = all(resource, "consul_acl_binding_rule");
     expect(bindings).toHaveLength(KEYS.length);
     expect(new Set(bindings.map((rule) => rule.bind_name)).size).toBe(KEYS.length);
@@ -91,7 +91,7 @@ describe("jobs", () => {
     );
   });
 
-  test("one without a role logs in to Consul nowhere: no service, no key, no identity of its own", () => {
+  test("a job without a role never logs in to Consul: it has no service, key or identity", () => {
     const without = JOB_KEYS.filter((key) => !KEYS.includes(key));
     expect(without).toEqual(["backup", "backupStream", "images", "binanceBackfill"]);
     for (const group of without.flatMap((key) => job(key).TaskGroups)) {
@@ -139,11 +139,11 @@ describe("lease", () => {
     ["the folder", 'key_prefix "gvfx/" {\n  policy = "write"\n}\n'],
     ["everything", 'key_prefix "" {\n  policy = "write"\n}\n'],
     ["a part of the name", 'key_prefix "gvfx/worker-l" {\n  policy = "write"\n}\n'],
-  ])("planted: a policy that covers it by %s is found", (_, planted) => {
+  ])("planted: detects a policy that covers it by %s", (_, planted) => {
     expect(writers({ ...everyPolicy, planted }, "key", paths.workerLease)).toContain("planted");
   });
 
-  test("planted: a right to make tokens, to end any session, or to change operators' settings, is refused by the walk", () => {
+  test("planted: the check rejects permissions to create tokens, destroy any session or change operator settings", () => {
     expect(() => rights({ planted: 'acl = "write"\n' })).toThrow();
     expect(() => rights({ planted: 'session_prefix "" {\n  policy = "write"\n}\n' })).toThrow(
       /a rule of kind session_prefix/,
@@ -155,7 +155,7 @@ describe("lease", () => {
 });
 
 describe("switches", () => {
-  test("the gateway reads them; who runs the cutover writes them, and a guardian that acts writes traffic", () => {
+  test("the gateway reads them, the cutover operator writes them, and an acting guardian writes traffic", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",
@@ -165,7 +165,7 @@ describe("switches", () => {
     expect(writers(everyPolicy, "key", paths.sections)).toEqual(["cutover-operator"]);
   });
 
-  test("a guardian that advises writes only the trading halt", () => {
+  test("an advisory guardian writes only the trading halt", () => {
     expect(production.cutover.guardianMode).toBe("advise");
     expect(labelled(policy("nomad-gvfx-gvfx-guardian"), "key", "policy")).toEqual({
       [paths.workerOwner]: "read",
@@ -176,7 +176,7 @@ describe("switches", () => {
     });
   });
 
-  test("no guardian makes evidence", () => {
+  test("no guardian may write evidence", () => {
     expect(writers(everyPolicy, "key", `${paths.evidence}/watch`)).toEqual(["cutover-operator"]);
   });
 });

@@ -20,7 +20,7 @@ describe("markets", () => {
     expect(catalogEnv(DEFAULT_CATALOG, ["BTC-USDT"]).BINGX_MARKET_DATA_PAIRS).toBe("BTC-USDT");
   });
 
-  test("property: a catalog is sound exactly when no two pairs name the same market", () => {
+  test("property: a catalog is valid exactly when no two pairs name the same market", () => {
     const pair = fc.constantFrom("BTC-USDT", "btcusdt", "BTCUSDT", "ETH-USDT", "ETHUSDT", "XAUTUSDT", "SOL-USDT");
     fc.assert(
       fc.property(
@@ -37,7 +37,7 @@ describe("markets", () => {
 });
 
 describe("secrets", () => {
-  test("every key that the contract marks secret is in the catalog, but the forbidden one", () => {
+  test("every key that the contract marks secret is in the catalog, except the forbidden one", () => {
     const marked = new Set(ENV_CONTRACT.filter((e) => e.secret).map((e) => e.key));
     marked.delete("NEXT_PUBLIC_API_TOKEN");
     expect([...marked].filter((key) => !SECRETS.some((s) => s.field === key))).toEqual([]);
@@ -71,7 +71,7 @@ describe("secrets", () => {
     expect([...read].sort()).toEqual(pathsThatMustExist());
   });
 
-  test("a job is refused what is not its own", () => {
+  test("a job is refused another job's secret", () => {
     expect(() => secretFor(JOBS.worker, "API_TOKEN")).toThrow(/gvfx-worker .*API_TOKEN.*app\/api-token/);
     expect(() => secretFor(JOBS.api, "NOPE")).toThrow(/ NOPE:/);
     expect(secretPathsFor(JOBS.gateway)).toEqual([]);
@@ -94,12 +94,12 @@ describe("images.lock.json", () => {
   const lock = Object.fromEntries(IMAGE_ROLES.map((role) => [role, { digest: null, source: null }]));
   const digest = `sha256:${"a1".repeat(32)}`;
 
-  test("without a digest an image is one that nothing can pull", () => {
+  test("an image without a digest cannot be pulled", () => {
     expect(imageReference("repo", parseImageLock(lock).backend)).toBe(`repo@${UNPINNED_DIGEST}`);
     expect(imageReference("repo", { digest, source: null })).toBe(`repo@${digest}`);
   });
 
-  test("all errors at once", () => {
+  test("reports all errors at once", () => {
     expect(() =>
       parseImageLock({
         ...lock,

@@ -61,7 +61,7 @@ const WRONG: Readonly<Record<EnvKind, string[]>> = {
 };
 
 test.each(ENV_CONTRACT.filter((e) => !e.secret).map((e) => [e.key, e] as const))(
-  "%s refuses values that are not of its kind",
+  "%s refuses values of the wrong type",
   (_key, entry) => {
     for (const wrong of WRONG[entry.kind]) {
       const errors = validateEnv(entry.services[0], { ...worker, [entry.key]: value(wrong) });
@@ -81,13 +81,13 @@ test.each([
   ]);
 });
 
-test("ranges are of keys of the contract, one each", () => {
+test("each range belongs to a distinct key of the contract", () => {
   const all = ENV_RANGES.flatMap(({ keys }) => keys);
   expect(all.filter((key) => !ENV_CONTRACT.some((entry) => entry.key === key))).toEqual([]);
   expect(new Set(all).size).toBe(all.length);
 });
 
-test("every default of the contract is of its own kind", () => {
+test("every default of the contract has its key's type", () => {
   for (const entry of ENV_CONTRACT.filter((e) => e.default !== null && e.default !== "" && !e.secret)) {
     const errors = validateEnv(entry.services[0], { [entry.key]: value(entry.default!) });
     expect(errors.filter((error) => error.startsWith(`${entry.key} `))).toEqual([]);
@@ -102,14 +102,14 @@ test("worker-only keys are the worker's schedulers and its market data socket", 
   for (const key of WORKER_ONLY_KEYS) expect(entriesFor("worker").some((e) => e.key === key)).toBe(true);
 });
 
-test("a key that is the name of something every object has is no key of the contract", () => {
+test("an inherited object property is not a key of the contract", () => {
   for (const key of ["toString", "constructor", "__proto__"])
     expect(validateEnv("api", Object.fromEntries([[key, value("1")]]))).toContainEqual(
       expect.stringMatching(`^${key} .* api`),
     );
 });
 
-test("property: any key that is not of the contract is refused for every service", () => {
+test("property: any key outside the contract is refused for every service", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...APP_SERVICES),

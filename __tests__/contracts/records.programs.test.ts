@@ -51,7 +51,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
-test("the service runs by its record: a job that holds to every rule, its image pinned like the others", () => {
+test("the service's record yields a job that passes every guardrail, with a pinned image", () => {
   const gvfx = (...args: string[]) =>
     execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
   expect(gvfx("preview", "--all")).toMatch(/ 18 guardrails passed [^]*gvfx-blackbox +1 /);
@@ -111,7 +111,7 @@ test("npm run contracts compares and imports a file, and keeps the catalog's com
   writeFileSync(join(copy, CATALOG), edited);
 });
 
-test("of the feed the compiler asks for how the lab's worker reads it, and nothing else", () => {
+test("for the feed, the compiler requires only a reader in the lab's worker", () => {
   const compiler = resolve(dirname(require.resolve("typescript/package.json")), "bin", "tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "--noEmit", "-p", "lab/doubles"], {
     cwd: copy,

@@ -1,7 +1,7 @@
 import fc from "../properties";
 import { FIRST_GENERATIONS, nextOf, parseRotation, stepOf, type Generations } from "../../contracts/rotation";
 
-test("a rotation is three deploys, and ends with the next generation alone", () => {
+test("a rotation takes three deploys, and ends with only the next generation", () => {
   let generations: Generations = { accepted: [1], used: 1 };
   const seen = [];
   do {
@@ -16,7 +16,7 @@ test("a rotation is three deploys, and ends with the next generation alone", () 
   ]);
 });
 
-test("at no deploy does a node use what another one, a deploy behind, does not accept", () => {
+test("a node never uses a generation that a node one deploy behind rejects", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: 1, max: 10 }), (first, steps) => {
       let before: Generations = { accepted: [first], used: first };
@@ -30,7 +30,7 @@ test("at no deploy does a node use what another one, a deploy behind, does not a
   );
 });
 
-test("what it writes, it reads", () => {
+test("the rotation file survives a round trip", () => {
   expect(parseRotation(JSON.stringify(FIRST_GENERATIONS), "x.json")).toEqual(FIRST_GENERATIONS);
 });
 
@@ -48,11 +48,11 @@ test.each([
     /authority\.accepted/,
   ],
   ["a member too many", JSON.stringify({ ...FIRST_GENERATIONS, vault: 1 }), /vault/],
-])("%s is refused with all that is wrong", (_what, text, message) => {
+])("%s is refused with all its errors", (_what, text, message) => {
   expect(() => parseRotation(text, "x.json")).toThrow(message);
 });
 
-test("everything that is wrong is said at once", () => {
+test("reports all errors at once", () => {
   expect(() => parseRotation(JSON.stringify({ authority: { accepted: [], used: 0 }, gossipKey: 1 }), "x.json")).toThrow(
     /gossipKey[\s\S]*managementToken[\s\S]*authority\.accepted/,
   );

@@ -1,7 +1,7 @@
 import fc from "../properties";
 import { Duration, port, Size } from "../../contracts/units";
 
-test("durations read and write themselves", () => {
+test("durations are parsed and formatted", () => {
   expect(Duration.parse("1h30m").milliseconds).toBe(5_400_000);
   expect(Duration.parse("365d").hours).toBe(8760);
   expect(Duration.parse("250ms").toString()).toBe("250ms");
@@ -9,11 +9,11 @@ test("durations read and write themselves", () => {
   expect(Duration.seconds(15).nanoseconds).toBe(15_000_000_000);
 });
 
-test.each(["", "5", "5 s", "-5s", "1.5s", "s", "5x", "5s,"])("%p is no duration", (text) => {
+test.each(["", "5", "5 s", "-5s", "1.5s", "s", "5x", "5s,"])("%p is not a duration", (text) => {
   expect(() => Duration.parse(text)).toThrow(RangeError);
 });
 
-test("property: a duration survives its own text", () => {
+test("property: a duration survives formatting and parsing", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 10 ** 12 }),
@@ -29,7 +29,7 @@ test("sizes are binary", () => {
   expect(() => Size.parse("2GB")).toThrow(RangeError);
 });
 
-test("property: a size survives its own text", () => {
+test("property: a size survives formatting and parsing", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 10 ** 6 }),
@@ -38,6 +38,6 @@ test("property: a size survives its own text", () => {
   );
 });
 
-test.each([0, -1, 65_536, 1.5, Number.NaN])("%p is no port", (n) => {
+test.each([0, -1, 65_536, 1.5, Number.NaN])("%p is not a port", (n) => {
   expect(() => port(n)).toThrow(RangeError);
 });

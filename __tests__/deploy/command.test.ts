@@ -135,7 +135,7 @@ async function deploys(scene: string, args: readonly string[], world?: World): P
 
 const PLANS = join(".gvfx", "plans", environment.name);
 
-test("a change is told, confirmed, and that very plan is applied; nothing of it is kept", async () => {
+test("a change is shown and confirmed, that exact plan is applied, and its file is removed", async () => {
   const { did, status } = await deploy(["app"], { plans: { app: NAMESPACE }, answer: "y" });
   expect([did, status, readdirSync(PLANS)]).toEqual([["apply app.tfplan"], 0, []]);
 });
@@ -144,7 +144,7 @@ test.each([["n"], [""], ["app"]])("answered with %j, nothing is deployed: exit s
   expect(await deploys("not confirmed", ["app"], { plans: { app: NAMESPACE }, answer })).toEqual([]);
 });
 
-test("while a restore in place has not ended, its jobs are not deployed", async () => {
+test("jobs are not deployed during an unfinished restore in place", async () => {
   const restore = await claims().take("restore", "restore");
   const plans = { app: NAMESPACE, foundation: NAMESPACE };
   expect(await deploys("during a restore", ["app", "--yes"], { plans })).toEqual([]);
@@ -166,13 +166,13 @@ test.each([0, 1])("holds a claim while it applies, and none after exit status %d
   expect(await claims().all()).toEqual([]);
 });
 
-test("what would lose something wants the stack's name, not a y", async () => {
+test("a destructive change requires typing the stack's name, not y", async () => {
   const plans = { app: change("nomad_namespace", "x", "delete") };
   expect((await deploy(["app"], { plans, answer: "y" })).did).toEqual([]);
   expect((await deploy(["app"], { plans, answer: "app" })).did).toEqual(["apply app.tfplan"]);
 });
 
-test("where nobody can be asked, it says so before it looks at anything; --yes asks nothing", async () => {
+test("without a terminal it refuses before planning; --yes does not prompt", async () => {
   expect(await deploys("nobody can be asked", ["app"], { plans: { app: NAMESPACE } })).toEqual([]);
   expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE } })).did).toHaveLength(1);
 });
@@ -182,7 +182,7 @@ test("without a name all stacks are deployed in their order; one without a chang
   expect(await deploys("all stacks", ["--yes"], { plans })).toEqual(["apply data-plane.tfplan", "apply app.tfplan"]);
 });
 
-describe("what comes before a stack", () => {
+describe("a stack's prerequisites", () => {
   const unseen = new RunFailed("terraform plan", 1, "│ Error: no VAULT_TOKEN");
   test.each<[string, World, number]>([
     ["what comes before is not deployed", { absent: ["data-plane"] }, 0],
@@ -193,43 +193,43 @@ describe("what comes before a stack", () => {
     expect(await deploys(scene, ["app", "--yes"], world)).toEqual(["apply app.tfplan"].slice(0, applied));
   });
 
-  test("is not looked at with --alone, nor where the same command deploys it", async () => {
+  test("are not checked with --alone, or when the same command deploys them", async () => {
     const plans = { foundation: IDENTITY, app: NAMESPACE };
     expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toHaveLength(1);
     expect((await deploy(["foundation", "app", "--yes"], { plans })).did).toHaveLength(2);
   });
 });
 
-test("after its first deploy, foundation says what comes next, and nothing more is begun", async () => {
+test("after its first deploy, foundation prints the next steps, and no other stack starts", async () => {
   const plans = { foundation: NAMESPACE, "data-plane": NAMESPACE };
   expect(await deploys("", ["foundation", "data-plane"], { absent: ["foundation"], plans, answer: "y" })).toHaveLength(
     1,
   );
 });
 
-test("the steps after a first deploy are told at the end, and hold up no stack that needs none of them", async () => {
+test("the steps after a first deploy are printed last, and block no stack that does not need them", async () => {
   const world = { absent: ["cutover"], plans: { "data-plane": NAMESPACE, cutover: NAMESPACE } };
   expect(await deploys("first of the last stack", ["data-plane", "app", "cutover", "--yes"], world)).toHaveLength(2);
 });
 
-test("jobs that would wait for a secret are not deployed, before anybody is asked", async () => {
+test("jobs that would wait for a secret are refused before the prompt", async () => {
   const world = { plans: { app: NAMESPACE }, answer: "y", lacked: ["gvfx-worker lacks BINGX_API_KEY"] };
   expect(await deploys("a secret is lacking", ["app"], world)).toEqual([]);
 });
 
-test("a stack without a plan: Terraform's error as gvfx diff tells it, and the next one is not begun", async () => {
+test("a failed plan shows Terraform's error as gvfx diff does, and the next stack does not start", async () => {
   const foundation = new RunFailed("terraform plan", 1, "Refreshing…\n╷\n│ Error: Unauthorized\n╵\n");
   expect(await deploys("no plan", ["--yes"], { plans: { foundation, app: NAMESPACE } })).toEqual([]);
 });
 
-test("Ctrl-C: what is under way comes to its end, and the next stack is not begun", async () => {
+test("Ctrl-C lets the current stack finish, and the next one does not start", async () => {
   const applying = async () => void process.emit("SIGINT");
   const plans = { foundation: NAMESPACE, app: NAMESPACE };
   expect(await deploys("interrupted", ["--yes"], { plans, applying })).toHaveLength(1);
 });
 
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
-test("why a run in HCP Terraform waits is said each time that Terraform says so, with where to look", async () => {
+test("reports why a run in HCP Terraform is waiting, and where to check, each time Terraform does", async () => {
   const applying: World["applying"] = async (stack, say) => {
     const waits = reportRunWaits(stack, say);
     for (const line of [
@@ -264,7 +264,7 @@ describe("--plan", () => {
     writeFileSync(join("cdktf.out", "stacks", "app", "cdk.tf.json"), "text of now");
   });
 
-  test("applies a plan that was looked at, without a question, and leaves the file", async () => {
+  test("applies a reviewed plan without prompting, and keeps the file", async () => {
     const args = ["app", "--plan", await kept("text of now")];
     expect(await deploys("a given plan", args, { plans: { app: NAMESPACE } })).toEqual(["apply reviewed.tfplan"]);
     expect(existsSync("reviewed.tfplan")).toBe(true);
@@ -284,7 +284,7 @@ describe("--plan", () => {
     });
   });
 
-  test("refuses one that was made from another text, and what is no plan", async () => {
+  test("refuses a plan of another configuration, and a file that is not a plan", async () => {
     const file = await kept("text of before");
     const plans = { app: NAMESPACE };
     expect(await deploys("a plan of another text", ["app", "--plan", file], { plans })).toEqual([]);

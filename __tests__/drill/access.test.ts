@@ -21,7 +21,7 @@ const granted = (known: readonly string[], address = ""): string[] =>
     .filter((attempt) => attempt.granted)
     .map(({ to, port }) => `${to.name}:${port}`);
 
-test("a user reaches the app, and an owner of nothing reaches nothing", () => {
+test("a user reaches the app, and an unrelated tag reaches nothing", () => {
   expect(granted([PRODUCTION.tailnet.userGroup])).toEqual([
     ...["server-1", "server-2"].flatMap((node) => [53, 3000, 8787].map((port) => `${node}:${port}`)),
     "legacy:3000",
@@ -30,7 +30,7 @@ test("a user reaches the app, and an owner of nothing reaches nothing", () => {
   expect(granted(["tag:printer"])).toEqual([]);
 });
 
-test("a machine has the rights of all its tags, and the data is on one", () => {
+test("a machine has the grants of all its tags, and only the data node exposes the data ports", () => {
   const [first, second] = machines;
   expect(granted(second.known, second.address)).toEqual(
     expect.arrayContaining(["server-1:5432", "server-1:4646", "server-1:8787"]),
@@ -38,7 +38,7 @@ test("a machine has the rights of all its tags, and the data is on one", () => {
   expect(granted(first.known, first.address)).not.toContain("server-2:5432");
 });
 
-test("others' machines are not tried among themselves, and ports that nobody grants are", () => {
+test("skips connections between foreign machines, and also probes ports that no grant covers", () => {
   const consul = machines.find(({ name }) => name === "consul-1")!;
   expect(new Set(attemptsOf(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
@@ -78,19 +78,19 @@ describe("the command", () => {
   );
   const legacy = [3000, 8787].map((port) => `100.127.0.61:${port}`);
 
-  test("says who reaches what, and that it is as the policy says", async () => {
+  test("prints what each host reaches, and that it matches the policy", async () => {
     const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, ...legacy])]);
     expectTranscript("drill access", [], said);
     expect(said.status).toBe(0);
   });
 
-  test("says what is open and what is closed otherwise than the policy says", async () => {
+  test("reports open and closed ports that contradict the policy", async () => {
     const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, legacy[0], "100.127.0.11:5432"])]);
     expectTranscript("drill access", [], said, [], "otherwise than the policy says");
     expect(said.status).toBe(1);
   });
 
-  test("what should be open and was silent is asked once more, by itself", async () => {
+  test("retries on its own a port that should be open but did not respond", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy]);
     const asked: number[] = [];
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> => {
@@ -102,7 +102,7 @@ describe("the command", () => {
     expect(asked.slice(1)).toEqual([1]);
   });
 
-  test("an environment without a tailnet has no policy to hold to", async () => {
+  test("an environment without a tailnet has no policy to check", async () => {
     expectTranscript("drill access", [], await call("lab-without-tailnet", []), [], "without a tailnet");
     // See variantOfLab.
     loadEnvironment("lab");
@@ -119,7 +119,7 @@ describe("connections", () => {
   };
   const tried = (...targets: string[]) => reachedFrom(here, targets, none);
 
-  test("a port that is open and one that is closed were both reached", async () => {
+  test("both an open and a closed port count as reachable", async () => {
     const server = createServer().listen(0, "127.0.0.1");
     await new Promise((done) => server.once("listening", done));
     const open = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -127,7 +127,7 @@ describe("connections", () => {
     server.close();
   });
 
-  test("a machine without a program that is needed says so", async () => {
+  test("reports a machine that lacks a required program", async () => {
     const bare = {
       ...here,
       run: async (script: string) => here.run(script.replaceAll("sleep ", "no-such-program "), none),
@@ -135,7 +135,7 @@ describe("connections", () => {
     await expect(reachedFrom(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
   });
 
-  test("a machine on which nothing could be tried is no machine that reaches nothing", async () => {
+  test("a machine that could not probe is not reported as reaching nothing", async () => {
     const mute = { ...here, run: async () => ["sh: xargs: not found"] };
     await expect(reachedFrom(mute, ["127.0.0.1:9"], none)).rejects.toThrow(/^here tried 0 of 1 .*xargs: not found$/);
   });

@@ -149,8 +149,8 @@ let at: Setting;
 beforeEach(() => (at = new Setting()));
 afterEach(() => rmSync(at.folder, { recursive: true, force: true }));
 
-describe("acts", () => {
-  test("a drain is of the node, and ends with the case", async () => {
+describe("operator actions", () => {
+  test("a drain applies to the node, and ends with the case", async () => {
     const { heal } = await at.acts.do("drain", at.mark);
     expect(at.done).toEqual(["drain server-1"]);
     await heal!();
@@ -158,7 +158,7 @@ describe("acts", () => {
     expect(at.marks).toEqual([expect.stringMatching(/^action: server-1 /), expect.stringMatching(/^heal: server-1 /)]);
   });
 
-  test("a new version is one of both jobs, two deploys at once are two of each", async () => {
+  test("a redeploy registers both jobs once, and concurrent deploys register each twice", async () => {
     await at.acts.do("redeploy", at.mark);
     const version = (id: string) => at.registered.get(id)!.Meta?.drill;
     expect([version("gvfx-worker"), version("gvfx-worker-plain")]).toEqual([expect.any(String), expect.any(String)]);
@@ -174,7 +174,7 @@ describe("acts", () => {
     expect(version("gvfx-worker")).not.toBe(before);
   });
 
-  test("a version that crashes is followed until Nomad went back", async () => {
+  test("a crashing version is watched until Nomad reverts it", async () => {
     const acts = new LabActs({
       jobs: at.jobs,
       engine: at.engine,
@@ -189,13 +189,13 @@ describe("acts", () => {
     expect(at.marks).toEqual([expect.stringMatching(/^action: /), expect.stringMatching(/^seen: \D+$/)]);
   });
 
-  test("restart and stop are of the allocations of both, and of no other job", async () => {
+  test("restart and stop affect the allocations of both jobs, and no others", async () => {
     await at.acts.do("restart-job", at.mark);
     await at.acts.do("stop-allocation", at.mark);
     expect(at.done.sort()).toEqual(["restart aaaaaaaa-1", "restart bbbbbbbb-2", "stop aaaaaaaa-1", "stop bbbbbbbb-2"]);
   });
 
-  test("stop then run keeps the job's history; a replacement purges it, the platform's by Terraform itself", async () => {
+  test("stop then run keeps the job's history; a replacement purges it, through Terraform for the platform's job", async () => {
     await at.acts.do("stop-then-run", at.mark);
     expect(at.done.sort()).toEqual([
       "deregister gvfx-worker false",
@@ -212,14 +212,14 @@ describe("acts", () => {
     ]);
   });
 
-  test("a stopped job whose allocations never stop has not been stopped", async () => {
+  test("stopping a job fails if its allocations never stop", async () => {
     Object.assign(at.operator, { deregister: async () => undefined });
     await expect(at.acts.do("stop-then-run", at.mark)).rejects.toThrow(
       problem("not-stopped", { job: expect.stringMatching(/^gvfx-worker/) }),
     );
   });
 
-  test("interrupted while it is stopped, a job is registered all the same", async () => {
+  test("a stopped job is registered again even after an interrupt", async () => {
     at.wait = async () => Promise.reject(new Interrupted());
     await expect(at.acts.do("stop-then-run", at.mark)).rejects.toThrow(Interrupted);
     expect(at.done.filter((what) => what.startsWith("register")).map((what) => what.split(" ")[1])).toEqual([
@@ -228,7 +228,7 @@ describe("acts", () => {
     ]);
   });
 
-  test("an interrupt waits until Terraform has replaced the job, and the clean-up finds one", async () => {
+  test("an interrupt waits until Terraform has replaced the job, so the clean-up finds it", async () => {
     at.wait = async () => Promise.reject(new Interrupted());
     let destroyed = () => {};
     at.apply = () => new Promise((done) => (destroyed = done));
@@ -244,7 +244,7 @@ describe("acts", () => {
   });
 
   test.each(["scale-to-2", "register-count-2"] as const)(
-    "%s: what Nomad says of the platform's worker counts; the plain one that was taken is one again afterwards",
+    "%s: returns Nomad's refusal for the platform's worker, and resets the plain job to one afterwards",
     async (act) => {
       const { refused, heal } = await at.acts.do(act, at.mark);
       expect(refused).toBe("must not be greater than maximum: 2 > 1");
@@ -254,12 +254,12 @@ describe("acts", () => {
     },
   );
 
-  test("an error that is no refusal is not taken for one", async () => {
+  test("another error is not mistaken for a refusal", async () => {
     Object.assign(at.operator, { scale: async () => Promise.reject(new Error("nobody answers")) });
     await expect(at.acts.do("scale-to-2", at.mark)).rejects.toThrow("nobody answers");
   });
 
-  test("the wall clock goes ahead, behind and back, written from outside of the containers", async () => {
+  test("the wall clock is moved forward, backward and reset, from outside the containers", async () => {
     await at.acts.do("clock-jump", at.mark);
     const written = at.engine.calls.filter((call) => call.includes("wall-clock"));
     expect(
@@ -274,7 +274,7 @@ describe("acts", () => {
   test.each<[string, () => number | undefined]>([
     ["does not move", () => 1_700_000_000_000],
     ["is not to be seen", () => undefined],
-  ])("a wall clock that %s has been no fault", async (_, wallAhead) => {
+  ])("a wall clock that %s does not count as a fault", async (_, wallAhead) => {
     at.wallAhead = wallAhead;
     await expect(at.acts.do("clock-jump", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "clock", seconds: 3_600 }),
@@ -286,7 +286,7 @@ describe("faults", () => {
   test.each([
     ["worker-node", "server-1"],
     ["leader", "witness"],
-  ] as const)("a lasting one at the %s is in the lab's ledger until it is healed", async (place, name) => {
+  ] as const)("a lasting fault at the %s stays in the lab's ledger until it is healed", async (place, name) => {
     const { heal } = await at.faults.last("pause", place, at.mark);
     expect(at.ledger.read()).toMatchObject([{ fault: "pause", name }]);
     await heal();
@@ -294,7 +294,7 @@ describe("faults", () => {
     expect(at.marks).toEqual([expect.stringContaining(`fault: ${name}: `), expect.stringContaining(`heal: ${name}: `)]);
   });
 
-  test("of a leader, that another one leads is asked while it is away", async () => {
+  test("a fault at the leader is confirmed by a new leader while it lasts", async () => {
     const { confirm } = await at.faults.last("pause", "leader", at.mark);
     await expect(confirm!()).rejects.toThrow(problem("no-fault", { at: "witness" }));
     at.nomadLeader = "server-2";
@@ -303,19 +303,19 @@ describe("faults", () => {
     expect((await at.faults.last("pause", "worker-node", at.mark)).confirm).toBeUndefined();
   });
 
-  test("a restart of Consul's leader that leaves it running has been no fault", async () => {
+  test("a restart of Consul's leader that leaves it running does not count as a fault", async () => {
     at.engine.answers.set("restart gvfx-lab-consul-2", { status: 0, output: "", stderr: "" });
     await expect(at.faults.happen("restart-consul-leader", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "consul-2" }),
     );
   });
 
-  test("all Consul servers go at once", async () => {
+  test("all Consul servers stop at once", async () => {
     await at.faults.last("stop", "consul", at.mark);
     expect(at.ledger.read().map(({ name }) => name)).toEqual(["consul-1", "consul-2", "consul-3"]);
   });
 
-  test("both workers' containers stand still, and go on", async () => {
+  test("both workers' containers are paused and resumed", async () => {
     const inner = at.engine.inside(server1.container);
     const { heal } = await at.faults.last("pause", "workers", at.mark);
     expect(inner.calls.filter((call) => call.startsWith("pause"))).toEqual(CONTAINERS.map((name) => `pause ${name}`));
@@ -325,7 +325,7 @@ describe("faults", () => {
     );
   });
 
-  test("the wrapper of the one and the worker of the other are killed from the node, nothing is run in their containers", async () => {
+  test("the leased job's wrapper and the plain job's worker are killed from the node, without exec in their containers", async () => {
     const inner = at.engine.inside(server1.container);
     inner.answers.set(`top ${CONTAINERS[0]}`, {
       status: 0,
@@ -344,7 +344,7 @@ describe("faults", () => {
   test.each([
     ["kill-nomad-agent", "nomad"],
     ["kill-engine", "docker"],
-  ] as const)("%s that hits nothing, or does not end it, has been no fault", async (fault, unit) => {
+  ] as const)("%s that finds no process, or does not end it, does not count as a fault", async (fault, unit) => {
     at.answerMainPids(unit, "0");
     await expect(at.faults.happen(fault, at.mark)).rejects.toThrow(problem("nothing-to-kill", { unit }));
     expect(at.marks).toEqual([]);
@@ -371,7 +371,7 @@ describe("faults", () => {
     expect(at.ledger.read()).toEqual([]);
   });
 
-  test("a paused container of the plain job is resumed before its removal: a paused one cannot be ended", async () => {
+  test("a paused container of the plain job is resumed before its removal, because it cannot be stopped while paused", async () => {
     const inner = at.engine.inside(server1.container);
     await at.jobs.removePlain();
     expect(inner.calls).toContain(`unpause ${CONTAINERS[1]}`);
@@ -379,7 +379,7 @@ describe("faults", () => {
   });
 });
 
-describe("what a drill that was killed left", () => {
+describe("leftovers of a killed drill", () => {
   const clean = () => giveBack([() => at.jobs.removePlain(), () => at.jobs.restoreLeased({ versions: true })]);
 
   test("a worker that was stopped is registered again", async () => {
@@ -390,7 +390,7 @@ describe("what a drill that was killed left", () => {
     expect(at.done.at(-1)).toBe("register gvfx-worker x1");
   });
 
-  test("a worker that is not there is made by a deploy, not by another try", async () => {
+  test("a missing worker job needs a deploy, not a retry", async () => {
     at.registered.delete(worker.ID);
     const left = await clean().catch((error: Error) => error.message);
     expect(left).toMatch(/gvfx-worker .*npm run lab$/s);

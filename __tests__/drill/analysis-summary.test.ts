@@ -21,7 +21,7 @@ test("worst and median over the repetitions", () => {
   );
 });
 
-test("a case is what its repetitions come to", () => {
+test("a case's summary aggregates its repetitions", () => {
   const summary = summariesOf(report).find(({ caseId }) => caseId === "partition-90s")!;
   expect(summary).toMatchObject({
     runs: 3,
@@ -35,14 +35,14 @@ test("a case is what its repetitions come to", () => {
   expect(summary.duplicates).toMatchObject({ ordersSent: 360, orders: 0, plainOrders: 86 + 86 + 86 });
 });
 
-test("a run in which the drill broke off is counted as begun, not as passed or measured", () => {
+test("an aborted run counts as started, not as passed or measured", () => {
   const summary = summariesOf(report).find(({ caseId }) => caseId === "engine-killed")!;
   expect(summary).toMatchObject({ runs: 3, measured: 2, passed: 2 });
   const none = summariesOf({ runs: [{ ...run, error: "no answer" }] });
   expect(none).toMatchObject([{ runs: 1, measured: 0, passed: 0, policies: null, recoveredMs: null }]);
 });
 
-test("a worker down at the end of one repetition is down in the summary, and one that did not get well is not well", () => {
+test("a worker that ends one repetition down or unhealthy is reported so in the summary", () => {
   const down = {
     ...run,
     recoveredMs: null,
@@ -62,15 +62,15 @@ describe("the verdict", () => {
     });
   const failing = { ...run, expectations: [...run.expectations, { what: "never two", held: false, found: "40 ms" }] };
 
-  test("held: all of it", () => expect(verdictOf({ runs: held, notRun: [] })).toBe("held"));
-  test("failed: one expectation of one run is enough, even when another run broke off", () =>
+  test("held: every expectation is met", () => expect(verdictOf({ runs: held, notRun: [] })).toBe("held"));
+  test("failed: one expectation of one run is enough, even when another run was aborted", () =>
     expect(
       verdictOf({
         runs: [...held, { ...run, error: "no answer" }, failing],
         notRun: [{ caseId: "x", title: "x", why: "x" }],
       }),
     ).toBe("failed"));
-  test("incomplete: a run broke off", () =>
+  test("incomplete: a run was aborted", () =>
     expect(verdictOf({ runs: [...held, { ...run, error: "no answer" }], notRun: [] })).toBe("incomplete"));
   test("incomplete: a case was not run", () =>
     expect(verdictOf({ runs: held, notRun: [{ caseId: "x", title: "x", why: "x" }] })).toBe("incomplete"));
@@ -79,6 +79,6 @@ describe("the verdict", () => {
     expect(runsMissing({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
   });
   test("incomplete: nothing was run", () => expect(verdictOf({ runs: [], notRun: [] })).toBe("incomplete"));
-  test("failed: a run that expects nothing shows nothing", () =>
+  test("failed: a run without expectations proves nothing", () =>
     expect(verdictOf({ runs: [{ ...run, expectations: [] }], notRun: [] })).toBe("failed"));
 });

@@ -56,7 +56,7 @@ const someTimes = fc.array(
 );
 
 describe("ticks", () => {
-  test("are read; half a line of a killed worker is none, even where it reads like one", () => {
+  test("are parsed; a killed worker's partial line is ignored, even if it looks valid", () => {
     const { ticks, unreadable } = readTicks(
       "1 1000 1700000000000 host-7-ab\n2 1100.25 1700000000100 host-7-ab\nrubbish\n\n3 12",
     );
@@ -68,7 +68,7 @@ describe("ticks", () => {
     expect(readTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
   });
 
-  test("one stretch per instance, for lines in any order; the wall clock has no say", () => {
+  test("one stretch per instance, for lines in any order, regardless of the wall clock", () => {
     const ticks = [...ticking("b", 500, 900), ...ticking("a", 0, 400).reverse()].map((tick, index) => ({
       ...tick,
       wall: index % 2 ? 0 : 9e12,
@@ -79,7 +79,7 @@ describe("ticks", () => {
     ]);
   });
 
-  test("a pause of 500 ms is a busy machine's, a longer one is a frozen worker's", () => {
+  test("a pause of up to 500 ms is attributed to load, and a longer one to a frozen worker", () => {
     expect(
       stretchesOf("lease", "server-1", [...ticking("a", 0, 400), ...ticking("a", 400 + FROZEN_AFTER_MS, 1_200)]),
     ).toHaveLength(1);
@@ -111,7 +111,7 @@ describe("ticks", () => {
 });
 
 describe("overlaps and gaps", () => {
-  test("agree with a look at every millisecond", () => {
+  test("agree with a check of every millisecond", () => {
     fc.assert(
       fc.property(someTimes, fc.nat(200), fc.nat(300), (times, from, length) => {
         const window = { from, to: from + length };
@@ -127,7 +127,7 @@ describe("overlaps and gaps", () => {
     );
   });
 
-  test("overlaps come in order, do not touch, and name who ran in them", () => {
+  test("overlaps are ordered, do not touch, and name their instances", () => {
     fc.assert(
       fc.property(someTimes, (times) => {
         const found = overlapsOf(times);
@@ -145,13 +145,13 @@ describe("overlaps and gaps", () => {
     );
   });
 
-  test("that only touch are no overlap and leave no gap", () => {
+  test("adjacent stretches have no overlap and no gap", () => {
     const times = [held("a", 0, 500), held("b", 500, 1_000)];
     expect(overlapsOf(times)).toEqual([]);
     expect(gapsOf(times, { from: 0, to: 1_000 })).toEqual([]);
   });
 
-  test("of one instance with itself are none; of three at once they are counted once", () => {
+  test("an instance does not overlap itself, and a three-way overlap counts once", () => {
     expect(overlapsOf([held("a", 0, 500), held("a", 100, 600)])).toEqual([]);
     expect(overlapsOf([held("a", 0, 500), held("b", 100, 400), held("c", 200, 600)])).toEqual([
       { from: 100, to: 500, instances: ["a", "b", "c"] },
@@ -160,7 +160,7 @@ describe("overlaps and gaps", () => {
 });
 
 describe("measures of a run", () => {
-  test("two on a machine without a core to spare, whose ticks never meet: none is certain, at most there were two", () => {
+  test("two workers with interleaved ticks on an overloaded machine count as a possible overlap, not a certain one", () => {
     const stretches = stretchesOf(
       "lease",
       "server-1",
@@ -190,7 +190,7 @@ describe("measures of a run", () => {
     });
   });
 
-  test("two that run at once are counted within the run alone, and a tick more is what it may have been", () => {
+  test("an overlap counts only within the run, and its upper bound is one tick longer", () => {
     const stretches = [ran("a", 0, 4_000), ran("b", 3_000, 12_000, "lease", "server-2")];
     expect(measuresOf("lease", run(stretches))).toMatchObject({
       overlapMs: 1_000,
@@ -204,7 +204,7 @@ describe("measures of a run", () => {
     expect(overlapsIn("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
-  test("a single tick of a second worker inside the first one's time is not nothing", () => {
+  test("a single tick of a second worker during the first one's stretch counts", () => {
     const stretches = [
       ...stretchesOf("lease", "server-1", ticking("a", 0, 10_000)),
       ...stretchesOf("lease", "server-2", ticking("b", 5_050, 5_050)),
@@ -212,7 +212,7 @@ describe("measures of a run", () => {
     expect(measuresOf("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
   });
 
-  test("a hand-over within less than a tick is no overlap for certain, but may have been one", () => {
+  test("a handover within less than a tick is a possible overlap, not a certain one", () => {
     expect(measuresOf("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
       overlapMs: 0,
       overlapAtMostMs: 60,
@@ -231,7 +231,7 @@ describe("measures of a run", () => {
     expect(measuresOf("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
   });
 
-  test("a worker that a busy machine delays is not disturbed; one that stands still longer, or is replaced at once, is", () => {
+  test("a worker delayed by load is undisturbed; one that stalls longer, or is replaced immediately, is disturbed", () => {
     const paused = (ms: number): Stretch[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
     expect(measuresOf("lease", run(paused(603)))).toMatchObject({ undisturbed: true, longestGapMs: 603, starts: 0 });
     expect(measuresOf("lease", run(paused(STALLED_FOR_MS + 1)))).toMatchObject({ undisturbed: false });
@@ -255,7 +255,7 @@ describe("measures of a run", () => {
     expect(pausesOf("lease", run([ran("a", 501, 10_000)]))).toEqual([{ from: 0, to: 501 }]);
   });
 
-  test("a worker that is gone at the end is down without an end", () => {
+  test("a worker that is missing at the end has unbounded downtime", () => {
     expect(
       measuresOf("lease", run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] })),
     ).toMatchObject({ longestGapMs: 5_000, downForMs: null });
@@ -267,7 +267,7 @@ describe("measures of a run", () => {
     expect(measuresOf("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
   });
 
-  test("down until it ran to stay: a worker that came and went again does not count", () => {
+  test("downtime lasts until a worker keeps running; a short-lived one does not end it", () => {
     const measured = measuresOf(
       "lease",
       run([ran("a", 0, 2_000), ran("b", 3_000, 4_000), ran("c", 7_000, 10_000)], {
@@ -277,7 +277,7 @@ describe("measures of a run", () => {
     expect(measured).toMatchObject({ longestGapMs: 3_000, downForMs: 5_100, starts: 2 });
   });
 
-  test("a gap before the fault is a gap, but not what the fault did", () => {
+  test("a gap before the fault counts as a gap, but is not attributed to the fault", () => {
     expect(
       measuresOf(
         "lease",
@@ -286,13 +286,13 @@ describe("measures of a run", () => {
     ).toMatchObject({ longestGapMs: 1_000, downForMs: 0 });
   });
 
-  test("the policies do not see each other", () => {
+  test("the policies are measured independently", () => {
     const both = run([ran("a", 0, 10_000), ran("b", 0, 10_000, "plain"), ran("c", 2_000, 3_000, "plain")]);
     expect(measuresOf("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
     expect(measuresOf("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
   });
 
-  test("connections overlap while both are heard: one that was cut off and never closed does not", () => {
+  test("connections overlap only while both are active, so one that was cut off and never closed does not", () => {
     const cut = { policy: "lease", instance: "a", from: 0, heardAt: 3_000, closedAt: null } as const;
     const next = { policy: "lease", instance: "b", from: 4_000, heardAt: 10_000, closedAt: null } as const;
     expect(measuresOf("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
@@ -304,7 +304,7 @@ describe("measures of a run", () => {
     ).toBe(0);
   });
 
-  test("the calm ends with the first fault or action, not with what the drill saw", () => {
+  test("the baseline period ends at the first fault or action, not at an observation", () => {
     expect(
       disturbedAt(
         run([], {

@@ -90,7 +90,7 @@ test.each<[string, (stage: StageDouble) => void]>([
   ["the other one has moved", (stage) => stage.move("lease", "server-2")],
   ["it was restarted, which would delay its next restart", (stage) => (stage.restarts = 1)],
   ["there are two of it", (stage) => stage.workers.push({ policy: "plain", instance: "z", node: "server-1" })],
-])("it is made anew when %s", async (_why, change) => {
+])("the plain worker is recreated when %s", async (_why, change) => {
   const stage = new StageDouble();
   await arrange({}, stage);
   stage.done.length = 0;
@@ -112,14 +112,14 @@ test("the leadership moves only when it must, and the worker does not", async ()
   expect(stage.running("lease")).toEqual([{ policy: "lease", instance: "a", node: "server-1" }]);
 });
 
-test("it leaves the node with the data, which takes allocations again afterwards", async () => {
+test("the worker is moved off the data node, which is eligible again afterwards", async () => {
   const stage = new StageDouble();
   await arrange({ awayFromData: true }, stage);
   await arrange({ awayFromData: true }, stage);
   expect(stage.done).toEqual(["close server-1", "stop a", "open server-1", "place server-2"]);
 });
 
-test("a clock that can be moved is deployed to both; the next case has the plain worker as it was", async () => {
+test("an adjustable clock is deployed to both workers; the next case gets the original plain worker", async () => {
   const stage = new StageDouble();
   await arrange({ movableClock: true }, stage);
   expect([hasMovableClock(stage.leased), hasMovableClock(stage.plain!)]).toEqual([true, true]);
@@ -127,7 +127,7 @@ test("a clock that can be moved is deployed to both; the next case has the plain
   expect(hasMovableClock(stage.plain!)).toBe(false);
 });
 
-test("a lab that is not well, or a worker that does not move, ends it with what is wrong", async () => {
+test("an unhealthy lab, or a worker that does not move, fails with the reason", async () => {
   jest.spyOn(Date, "now").mockImplementation(
     (() => {
       let now = 0;

@@ -31,7 +31,7 @@ test("with the same commit and values it is the same drill", () => {
   expect(broughtForward(begun, under({}, "aaaa"))).toBe(begun);
 });
 
-test("another commit alone takes no run away, and is told", () => {
+test("a new commit alone invalidates no run, and is reported", () => {
   const report = broughtForward(begun, under({}));
   expect(order(report)).toEqual(order(begun));
   expect([report.commit, report.earlier]).toEqual([
@@ -50,7 +50,7 @@ test("another commit alone takes no run away, and is told", () => {
   ]);
 });
 
-test("runs that a changed value decides are taken out, to be made again; the others say under what they were made", () => {
+test("runs that depend on a changed value are removed for repetition; the others record their original values", () => {
   const report = broughtForward(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
   expect(order(report)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2"]);
   expect(report.settings.values["nomad.failoverHeartbeatTtl"]).toBe("31s");
@@ -70,7 +70,7 @@ test("runs that a changed value decides are taken out, to be made again; the oth
   expect(drillPage(report)).toContain(told![0].replaceAll("`", ""));
 });
 
-test("twice: each run stays where it was made, and one that is made again leaves its place", () => {
+test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {
   const once = broughtForward(begun, under({}));
   const twice = broughtForward(
     { ...once, runs: [...once.runs, run("redeploy", 2)] },
@@ -93,7 +93,7 @@ test("twice: each run stays where it was made, and one that is made again leaves
   ]);
 });
 
-test("a value that decides every case leaves nothing to go on with: each is named, with then and now", () => {
+test("a value that affects every case prevents resuming, and each is listed with its old and new setting", () => {
   expect(() =>
     broughtForward(
       begun,
@@ -102,7 +102,7 @@ test("a value that decides every case leaves nothing to go on with: each is name
   ).toThrow(/: lease\.ttl 10s, .*12s; nomad\.heartbeatGrace .*6s\. .*: npm run gvfx -- drill singleton$/);
 });
 
-test("the cases that lose Nomad's leader, or may", () => {
+test("identifies the cases that may lose Nomad's leader", () => {
   expect(CASES.filter(mayLoseLeader).map(({ id }) => id)).toEqual([
     "node-killed-leader",
     "leader-silent",
@@ -117,7 +117,7 @@ test("the cases that lose Nomad's leader, or may", () => {
   ).toBe(false);
 });
 
-test("runs of a case are made again on request, for any earlier result", () => {
+test("a case's runs are repeated on request, whatever their earlier result", () => {
   expect(withoutRunsOf(begun, [])).toBe(begun);
   const once = broughtForward(begun, under({}));
   const without = withoutRunsOf(once, casesNamed(["node-killed"]));

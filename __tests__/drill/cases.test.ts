@@ -4,7 +4,7 @@ import { CASES, casesNamed } from "../../scripts/drill/cases";
 
 const of = (id: string) => CASES.find((it) => it.id === id)!;
 
-test("ids are unique, and tell the reader of the results about a leader's loss", () => {
+test("ids are unique, and mention the leader when the case loses it", () => {
   expect(new Set(CASES.map(({ id }) => id)).size).toBe(CASES.length);
   expect(
     CASES.filter(({ given, expect: { bound } }) => bound === "node-lost" && given?.leader === "worker-node").every(
@@ -13,7 +13,7 @@ test("ids are unique, and tell the reader of the results about a leader's loss",
   ).toBe(true);
 });
 
-test("two workers are allowed in no case but that of a whole node that stood still", () => {
+test("two workers are allowed only when a whole node is paused", () => {
   expect(
     CASES.filter(({ expect: { overlap } }) => overlap).map(({ id, expect: { overlap } }) => [
       id,
@@ -40,7 +40,7 @@ test("a lost node is replaced within 45 s, a planned hand-over takes 5 s at most
     expect([id, gap(id)]).toEqual([id, 5]);
 });
 
-test("what should disturb nobody is expected not to, and what Nomad should refuse is", () => {
+test("harmless cases expect no disruption, and forbidden ones expect Nomad's refusal", () => {
   const ids = (which: "undisturbed" | "refused") => CASES.filter((it) => it.expect[which]).map(({ id }) => id);
   expect(ids("undisturbed")).toEqual([
     "cut-short",
@@ -54,12 +54,12 @@ test("what should disturb nobody is expected not to, and what Nomad should refus
   expect(ids("refused")).toEqual(["scale-2", "count-2"]);
 });
 
-test("the cut that must disturb nobody is shorter than Nomad's grace and than the lease's patience", () => {
+test("the harmless partition is shorter than Nomad's heartbeat grace and the lease's timeout", () => {
   const [step] = of("cut-short").steps;
   expect("fault" in step && "for" in step && typeof step.for !== "string" && step.for.seconds).toBe(4);
 });
 
-test("the faults that an undisturbed worker does not feel are shown to have happened: by the exchange, or by what the case itself asks (acts.test)", () => {
+test("faults that do not disturb the worker are confirmed at the exchange, or by the case's own check (acts.test)", () => {
   expect(
     CASES.filter(({ expect: { silentFor } }) => silentFor).map(({ id, expect: { silentFor } }) => [
       id,
@@ -68,7 +68,7 @@ test("the faults that an undisturbed worker does not feel are shown to have happ
   ).toEqual([["cut-short", 3]]);
 });
 
-test("what is fixed of a case's time is a minute at most, where it is not asked to be longer", () => {
+test("a case's fixed waits total at most a minute, unless it is marked long", () => {
   const fixed = (steps: (typeof CASES)[number]["steps"]) =>
     steps.reduce(
       (sum, step) =>
@@ -88,7 +88,7 @@ test("what is fixed of a case's time is a minute at most, where it is not asked 
   ]);
 });
 
-test("a part of it is the end-to-end tests' own", () =>
+test("the end-to-end tests use a subset", () =>
   expect(CASES.filter(({ smoke }) => smoke).map(({ id }) => id)).toEqual([
     "node-killed",
     "cut-short",
@@ -97,7 +97,7 @@ test("a part of it is the end-to-end tests' own", () =>
     "redeploy",
   ]));
 
-test("cases are named in the table's order; an unknown one names all there are", () => {
+test("selected cases keep the table's order; an unknown name lists the valid ones", () => {
   expect(casesNamed(["drain", "node-killed"]).map(({ id }) => id)).toEqual(["node-killed", "drain"]);
   expect(() => casesNamed(["none", "drain"])).toThrow(/ none, .*: node-killed, .*clock/);
 });

@@ -46,7 +46,7 @@ function drill(scene: SceneDouble, begun = empty) {
 const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
 const scene = () => Object.assign(new SceneDouble(), { replacedAfterMs: 2_000 });
 
-test("one repetition of all cases before the next, each kept as soon as it is there, told with its time", async () => {
+test("runs one repetition of all cases before the next, saves each run immediately, and prints its time", async () => {
   const { kept, lines, done } = drill(scene());
   expect(order(await done)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2", "redeploy 2"]);
   expect(kept.slice(0, 2).map(({ runs }) => runs.length)).toEqual([1, 2]);
@@ -54,7 +54,7 @@ test("one repetition of all cases before the next, each kept as soon as it is th
   expect(lines.filter((line) => line.includes("] passed "))).toHaveLength(4);
 });
 
-test("interrupted in its second run, it says what was not run, and goes on there", async () => {
+test("interrupted in its second run, it lists the remaining runs, and resumes there", async () => {
   const lab = scene();
   lab.interruptedAt = lab.time + 20_000;
   const broken = await drill(lab).done;
@@ -65,7 +65,7 @@ test("interrupted in its second run, it says what was not run, and goes on there
   expect(whole.notRun).toEqual([]);
 });
 
-test("a run that proved nothing is told so, does not end the drill, and is run again", async () => {
+test("an inconclusive run is reported, does not end the drill, and is repeated", async () => {
   const lab = scene();
   lab.failsIn = "observe";
   const { done, lines } = drill(lab);
@@ -92,7 +92,7 @@ test("a run that proved nothing is told so, does not end the drill, and is run a
   ]);
 });
 
-test("at a terminal the last line lives: it says what happened last, and leaves nothing behind", () => {
+test("on a terminal, a live last line shows the latest event, and is cleared at the end", () => {
   const raw: string[] = [];
   const lines: string[] = [];
   let now = 0;
@@ -118,7 +118,7 @@ describe("results", () => {
   beforeEach(() => (parent = mkdtempSync(join(tmpdir(), "gvfx-drill-"))));
   afterEach(() => rmSync(parent, { recursive: true }));
 
-  test("are kept whole or not at all; the newest drill is the one that goes on", () => {
+  test("are saved atomically; the newest drill is the one that resumes", () => {
     expect(() => ResultFolder.newest(parent)).toThrow(problem("no-drill", { folder: parent }));
     const [first, second] = ["2026-01-01T10:00:00.000Z", "2026-01-02T09:00:00.000Z"].map((at) =>
       ResultFolder.begin(at, parent),
@@ -131,7 +131,7 @@ describe("results", () => {
     expect(() => new ResultFolder(parent).read()).toThrow(problem("no-drill", { folder: parent }));
   });
 
-  test("a drill writes both reports, gives the lab back, and goes on with the cases that it began with", async () => {
+  test("a drill writes both reports, releases the lab, and resumes with its original cases", async () => {
     const lab = scene();
     lab.interruptedAt = lab.time + 20_000;
     let closed = 0;
@@ -159,7 +159,7 @@ describe("results", () => {
     ]);
   });
 
-  test("a lab that cannot be had ends it before anything is written", async () => {
+  test("an unavailable lab ends the drill before anything is written", async () => {
     const progress = drillProgress({ terminal: false, write: () => undefined });
     const open = async () => Promise.reject(new Error("the lab is not up"));
     await expect(
@@ -199,7 +199,7 @@ describe("the command", () => {
     }
   }
 
-  test("exit status 0 takes runs that are all as expected, and at least one", async () => {
+  test("exit status 0 requires at least one run, and all runs as expected", async () => {
     const { runs } = await drill(scene()).done;
     const [{ caseId, title, repetition, startedAt }] = runs;
     const brokeOff = [{ caseId, title, repetition, startedAt, error: "x" }];
@@ -209,7 +209,7 @@ describe("the command", () => {
     expect((await call([], finished([{ ...runs[0], error: "x" }, runs[1]]))).status).toBe(1);
   });
 
-  test("a whole drill says how each run went, and its report is made anew on request", async () => {
+  test("a whole drill prints each run's result, and its report is regenerated on request", async () => {
     const parent = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
     const open = async () => ({ scene: scene(), close: async () => undefined, engineVersion: "28" });
     try {
@@ -227,7 +227,7 @@ describe("the command", () => {
     }
   });
 
-  test("cases are chosen, long ones left out and named as such", async () => {
+  test("cases can be selected, and omitted long ones are listed", async () => {
     const asked: string[][] = [];
     const note = async (...[, , options]: Parameters<typeof drillSingleton>) => {
       asked.push(

@@ -16,14 +16,14 @@ describe("ticks", () => {
       (_, i) => `${i} ${(from + i * 100).toFixed(3)} ${1_700_000_000_000 + i} ${instance}\n`,
     ).join("");
 
-  test("whose a file is, its name says, as the worker's double writes it", () => {
+  test("a file's name identifies its worker, in the format of the worker's double", () => {
     expect(policyOfFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
     expect(policyOfFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
     expect(policyOfFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
     expect(policyOfFile(path("", "host/7/ab12"))).toBeUndefined();
   });
 
-  test("stretches of both policies by node, in order, and who runs now", () => {
+  test("lists both policies' stretches by node and in order, and the running workers", () => {
     const record = new TickRecord();
     record.take("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
     record.take("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
@@ -53,11 +53,11 @@ describe("ticks", () => {
   });
 });
 
-describe("lines that are no ticks", () => {
+describe("malformed lines", () => {
   const file = "/var/lib/nomad/alloc/a-1/alloc/data/ticks.gvfx-worker.host_7_ab.log";
   const tick = "1 1000.000 1700000000000 host/7/ab\n";
 
-  test("one half line of a file is passed over; another one names the file and what it says, once", () => {
+  test("one partial line per file is skipped; another is reported once, with the file and its content", () => {
     const record = new TickRecord();
     record.take("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
     record.take("server-2", file, `half a\n${tick}`);
@@ -75,7 +75,7 @@ describe("lines that are no ticks", () => {
 });
 
 describe("the exchange", () => {
-  test("connections of others are none of the drill's", () => {
+  test("ignores other clients' connections", () => {
     const at = { openedAt: 1, heardAt: 2, closedAt: null };
     expect(
       connectionsOf([
@@ -108,7 +108,7 @@ describe("the exchange", () => {
   const order = (clientOrderId: string, at: number, agent: string | null = null) => ({ clientOrderId, at, agent });
   const window = { from: 500, to: 70_000 };
 
-  test("one that came twice counts, wherever it is from but of the plain policy's workers; what came outside of the case does not", () => {
+  test("counts duplicate orders from any source except the plain policy's workers, and only within the case", () => {
     const orders = [
       order("gvfx-rl-1", 600),
       order("gvfx-rl-1", 700),
@@ -131,7 +131,7 @@ describe("the exchange", () => {
     expect(countOrders({ orders, duplicates }, stretches, window, 2).orders).toBe(3);
   });
 
-  test("an old worker's order counts once its follower has begun, even without a tick; the follower's own do not", () => {
+  test("an old worker's order counts once its successor has started, even without a tick; the successor's own do not", () => {
     const orders = [
       order("worker-gvfx-worker-32", 32_900, "old"),
       order("worker-gvfx-worker-33", 33_000, "new"),
@@ -144,7 +144,7 @@ describe("the exchange", () => {
   });
 });
 
-test("ingestion runs beside each other count, of workers of this case alone", () => {
+test("counts overlapping ingestion runs only for this case's workers", () => {
   const at = (seconds: number) => new Date(Date.UTC(2026, 0, 1) + seconds * 1_000).toISOString();
   const run = (instance: string, from: number, to: number, source_id: string | null = null) => ({
     source_type: "bingx",
@@ -177,7 +177,7 @@ describe("logs of the wrapper", () => {
   const wrapper = { node: "server-1", allocation: "aaaaaaaa-bbbb", text, whole: true };
   const onClock = (wall: number) => wall - Date.UTC(2026, 0, 1);
 
-  test("phases with their stamps on the workers' clock; the worker's own lines and half a line are passed over", () => {
+  test("phases are timed on the workers' clock; the worker's own lines and a partial line are skipped", () => {
     expect(phasesOf(wrapper, onClock)).toEqual([
       { at: 1_000, node: "server-1", allocation: "aaaaaaaa", phase: "standby", reason: "starting" },
       { at: 2_000, node: "server-1", allocation: "aaaaaaaa", phase: "acquiring", reason: null },
@@ -185,7 +185,7 @@ describe("logs of the wrapper", () => {
     ]);
   });
 
-  test("of the end of a log, nothing is said of the beginning", () =>
+  test("the tail of a log yields no initial phase", () =>
     expect(phasesOf({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
 });
 
@@ -201,7 +201,7 @@ describe("the process that is killed", () => {
 });
 
 describe("the clock", () => {
-  test("of one kernel is the workers' own; of another one, the best sample of it", () => {
+  test("is shared with the workers on the same kernel, and otherwise estimated from the best sample", () => {
     let here = 5_000;
     const clock = new DrillClock(() => here);
     clock.sameKernel(false);
@@ -214,7 +214,7 @@ describe("the clock", () => {
     expect(clock.now()).toBe(6_000);
   });
 
-  test("goes to the wall and back", () => {
+  test("converts to and from wall-clock time", () => {
     const clock = new DrillClock(
       () => 5_000,
       () => 1_700_000_000_000,

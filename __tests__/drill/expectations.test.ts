@@ -39,7 +39,7 @@ const lease = (change: Partial<PolicyMeasures>): Judged => ({
   measures: { ...good.measures, lease: { ...quiet, ...change } },
 });
 
-test("all well, independent of the plain policy", () => expect(failed(all, good)).toEqual([]));
+test("all hold for a good run, regardless of the plain policy", () => expect(failed(all, good)).toEqual([]));
 
 test.each<[string, Judged]>([
   // A possible overlap fails too: a worker may have run without writing its tick.
@@ -60,14 +60,14 @@ test.each<[string, Judged]>([
   ["well-again", lease({ downForMs: null })],
 ])("%s", (id, judged) => expect(failed(all, judged)).toEqual([id]));
 
-test("a fault that reached nobody is no success, however well all is; where nobody is to be disturbed, that nobody was is one", () => {
+test("a fault that affects no worker fails, unless the case expects no disturbance", () => {
   const harmless: Expected = { gap: Duration.seconds(45), bound: "node-lost" };
   expect(failed(harmless, good)).toEqual(["reached"]);
   expect(failed(harmless, lease({ starts: 1, undisturbed: false, longestGapMs: 30_000 }))).toEqual([]);
   expect(failed({ undisturbed: true }, good)).toEqual([]);
 });
 
-test("a node that stood still may have had two for less than its bound, and its measure is that bound's", () => {
+test("a paused node may cause an overlap below its bound, and is measured against that bound", () => {
   const frozen: Expected = { ...all, overlap: Duration.ms(250) };
   expect(failed(frozen, lease({ overlapMs: 20, overlapAtMostMs: 249, connectionOverlapMs: 3 }))).toEqual([]);
   expect(failed(frozen, lease({ overlapAtMostMs: 250 }))).toEqual(["two"]);

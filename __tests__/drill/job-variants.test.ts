@@ -24,7 +24,7 @@ const [group] = plain.TaskGroups;
 const [task] = group.Tasks;
 
 describe("the plain job", () => {
-  test("is the usual hand-written policy: no lease, no disconnect block, no bounds; rescheduled without limit, all else Nomad's own", () => {
+  test("is the usual hand-written policy: no lease, disconnect block or bounds; unlimited rescheduling, otherwise Nomad's defaults", () => {
     expect(JSON.stringify(plain)).not.toMatch(
       /worker-lease|Disconnect|Scaling|RestartPolicy|Update|Migrate|ShutdownDelay|Vault|Template/,
     );
@@ -37,12 +37,12 @@ describe("the plain job", () => {
     });
   });
 
-  test("prefers the node where the other one runs, and both hit one fault", () =>
+  test("prefers the leased worker's node, so one fault hits both", () =>
     expect(plain.Affinities).toEqual([
       { LTarget: "${node.unique.name}", RTarget: "server-2", Operand: "=", Weight: 100 },
     ]));
 
-  test("has an environment that the worker accepts, speaks to the lab's exchange, and writes nothing", () => {
+  test("has an environment that the worker accepts, connects to the lab's exchange, and writes nothing", () => {
     expect(breaches("worker", { ...task.Env })).toEqual([]);
     expect(task.Env).toMatchObject({
       LAB_SINK: "none",
@@ -55,7 +55,7 @@ describe("the plain job", () => {
 });
 
 describe("changes of the worker", () => {
-  test("are all taken back, and nothing else is", () => {
+  test("are all reverted, and nothing else is", () => {
     for (const change of [
       (job: RegisteredJob) => withVersion(job, "1"),
       withMovableClock,
@@ -71,7 +71,7 @@ describe("changes of the worker", () => {
     expect(original(worker).TaskGroups[0].Tasks[0].Env).toEqual(worker.TaskGroups[0].Tasks[0].Env ?? {});
   });
 
-  test("a mere version may stay between two cases, an environment may not", () => {
+  test("a new version may persist between cases, but a changed environment may not", () => {
     expect([
       isTampered(withVersion(worker, "1")),
       isTampered(withCrash(worker)),
@@ -87,5 +87,5 @@ describe("changes of the worker", () => {
   test("the monotonic clock is never moved", () =>
     expect(withMovableClock(worker).TaskGroups[0].Tasks[0].Env).toMatchObject({ DONT_FAKE_MONOTONIC: "1" }));
 
-  test("count", () => expect(withCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
+  test("set the count", () => expect(withCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
 });

@@ -42,7 +42,7 @@ describe("Nomad as an operator", () => {
   });
   afterAll(() => new Promise((done) => server.close(done)));
 
-  test("a job goes back as it came, and runs", async () => {
+  test("registers a job as it was read, but not stopped", async () => {
     answers["GET /v1/job/gvfx-worker?namespace=gvfx"] = [
       { body: { ID: "gvfx-worker", Name: "gvfx-worker", Stop: true, Priority: 90, TaskGroups: [] } },
     ];
@@ -58,7 +58,7 @@ describe("Nomad as an operator", () => {
     await operator.deregister("none", true);
   });
 
-  test("a refusal carries Nomad's words", async () => {
+  test("a refusal includes Nomad's message", async () => {
     answers["PUT /v1/job/gvfx-worker/scale?namespace=gvfx"] = [
       { status: 400, body: "group count was greater than scaling policy maximum: 2 > 1" },
     ];
@@ -71,7 +71,7 @@ describe("Nomad as an operator", () => {
   });
 
   test.each(["No cluster leader", "rpc error: stream closed", "rpc error: EOF"])(
-    "while there is no leader (%s) it asks again",
+    "retries while there is no leader (%s)",
     async (body) => {
       answers["PUT /v1/allocation/a-1/stop?namespace=gvfx"] = [{ status: 500, body }, { body: { EvalID: "e" } }];
       await operator.stopAllocation("a-1");
@@ -79,7 +79,7 @@ describe("Nomad as an operator", () => {
     },
   );
 
-  test("nodes are drained, opened and closed by name; an unknown one is told", async () => {
+  test("drains nodes and sets their eligibility by name, and reports an unknown one", async () => {
     answers["GET /v1/nodes?stale&namespace=gvfx"] = [{ body: [NODE] }];
     await operator.drain("server-1");
     expect(asked.at(-1)).toEqual({
@@ -96,7 +96,7 @@ describe("Nomad as an operator", () => {
     await expect(operator.drain("server-9")).rejects.toThrow(/ server-9; .* lab status$/);
   });
 
-  test("what a drill that was killed left drained or closed is opened, and no other node", async () => {
+  test("restores only the nodes that a killed drill left drained or ineligible", async () => {
     const node = (name: string, change: object) => ({ ...NODE, ID: `id-${name}`, Name: name, ...change });
     answers["GET /v1/nodes?stale&namespace=gvfx"] = [
       {
@@ -115,7 +115,7 @@ describe("Nomad as an operator", () => {
     ]);
   });
 
-  test("servers by their machine's name, and the leadership moves by raft id", async () => {
+  test("lists servers by machine name, and transfers leadership by Raft id", async () => {
     answers["GET /v1/operator/raft/configuration?namespace=gvfx"] = [
       {
         body: {

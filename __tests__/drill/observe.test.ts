@@ -60,7 +60,7 @@ test.each([
   expect((await sources.run()).lastWorkerRuns).toBe(expected);
 });
 
-test("two workers between two runs are seen by the second, those within one by that alone", async () => {
+test("an overlap between two runs counts for the second, and one within a run only for that run", async () => {
   const sources = new Sources();
   sources.between.end(sources.now);
   sources.ran("a", 90_000, 200_000);
@@ -90,7 +90,7 @@ test("the arrangement of the first run counts, and nothing from before the drill
 });
 
 test.each(["abandoned", "not to be gathered"])(
-  "what came before a run that is %s is judged with the next one",
+  "evidence from before a run that is %s is judged with the next one",
   async (how) => {
     const sources = new Sources();
     sources.between.end(sources.now);
@@ -110,7 +110,7 @@ test.each(["abandoned", "not to be gathered"])(
   },
 );
 
-test("lines that hide when a worker ran end it", async () => {
+test("malformed lines that hide when a worker ran end the run", async () => {
   const sources = new Sources();
   sources.record.take("server-1", "/alloc/a/alloc/data/ticks.gvfx-worker.a.log", "one\ntwo\n");
   await expect(sources.run()).rejects.toThrow(/2 in server-1:.*ticks\.gvfx-worker\.a\.log/);

@@ -87,7 +87,7 @@ class LabDouble implements RecoveryScene {
 const [vault] = quickCells();
 const quorum = quickCells().find(({ fault }) => fault.stopsNomad)!;
 
-test("the quick choice has twelve cells, and the one that left no worker", () => {
+test("the quick selection has twelve cells, including the one that left no worker", () => {
   expect(quickCells()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
 });
@@ -98,13 +98,13 @@ test("a lab without Vault and without separate Consul servers leaves out those t
   expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
 });
 
-test("all is well when it has stayed so, counted from the fault's end, and what was away last is named", async () => {
+test("measures the time from the fault's end until health is stable, and names what was down last", async () => {
   const result = await runCell(vault, new LabDouble(30 * SECOND));
   expect(result).toMatchObject({ fault: "vault", wellAfterSeconds: 30, away: { "gvfx-worker": 29 }, problems: [] });
   expect(recovered(result)).toBe(true);
 });
 
-test("a deploy begins before what keeps Nomad from taking it, and after everything else", async () => {
+test("a deploy starts before a fault that would make Nomad reject it, and after any other fault", async () => {
   const [first, second] = [new LabDouble(0), new LabDouble(0)];
   await runCell(vault, first);
   await runCell(quorum, second);
@@ -112,7 +112,7 @@ test("a deploy begins before what keeps Nomad from taking it, and after everythi
   expect(second.done.slice(0, 2)).toEqual(["begin deploy-worker", "take away quorum"]);
 });
 
-test("planted: one that comes late, one that never comes, and one with two workers are not recovered", async () => {
+test("planted: a late recovery, no recovery and two workers all count as not recovered", async () => {
   expect(recovered(await runCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
   const never = await runCell(vault, new LabDouble(3_600 * SECOND));
   expect([never.wellAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
@@ -121,14 +121,14 @@ test("planted: one that comes late, one that never comes, and one with two worke
   expect(recovered(await runCell(vault, two))).toBe(false);
 });
 
-test("a service that was taken away is brought back, even when the drill fails meanwhile", async () => {
+test("a stopped service is restored, even when the drill fails meanwhile", async () => {
   const lab = new LabDouble(0);
   lab.begin = async () => Promise.reject(new Error("Nomad refused the job"));
   await expect(runCell(vault, lab)).rejects.toThrow("refused");
   expect(lab.done).toEqual(["take away vault", "bring back"]);
 });
 
-test("a lab that is not well is not drilled", async () => {
+test("an unhealthy lab is not drilled", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
   await expect(runCell(vault, lab)).rejects.toThrow(/unhealthy, so a fault would show nothing: gvfx-worker/);
@@ -246,7 +246,7 @@ describe("the command", () => {
     }
   }
 
-  test("says of each cell when all was well, and ends with the table", async () => {
+  test("prints each cell's recovery time, and ends with the table", async () => {
     const args = ["--faults", "vault,power", "--moments", "steady", "--lasts", "20s"];
     const said = await call(20 * SECOND, args);
     expectTranscript("drill recovery", args, said);
@@ -274,7 +274,7 @@ describe("the command", () => {
     expect(said.status).toBe(1);
   });
 
-  test("planted: a fault that needs a hand ends the drill, since it would distort the next results", async () => {
+  test("planted: a fault that needs manual repair ends the drill, since it would distort the next results", async () => {
     const args = ["--moments", "steady", "--lasts", "20s"];
     const said = await call(3_600 * SECOND, args);
     expectTranscript("drill recovery", args, said, [], "needs a hand");

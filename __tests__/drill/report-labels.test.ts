@@ -48,13 +48,13 @@ test("labels of events do not overlap, at the narrowest width and at any greater
   );
 });
 
-test("of events close together the earlier stands higher, so no line runs through a text", () => {
+test("the earlier of two close events is placed higher, so no line crosses a label", () => {
   const placed = labelRows([0.3, 0.302, 0.304].map((share, index) => ({ share, text: `event ${index}` })));
   expect(placed.map(({ row }) => row)).toEqual([2, 1, 0]);
   expect(placed.every(({ anchor }) => anchor === "start")).toBe(true);
 });
 
-test("a row that has room for a text is no place for it while the line of a later event comes down through it", () => {
+test("a label is not placed in a row where a later event's line would cross it", () => {
   const placed = labelRows([
     { share: 0.1, text: "x".repeat(10) },
     { share: 0.2, text: "y".repeat(12) },
@@ -63,13 +63,13 @@ test("a row that has room for a text is no place for it while the line of a late
   expect(placed.map(({ row }) => row)).toEqual([2, 1, 0]);
 });
 
-test("a text that no side has room for is cut, and kept whole for who asks", () => {
+test("a label that fits on neither side is truncated, and its full text is kept", () => {
   const [label] = labelRows([{ share: 0.5, text: "x".repeat(200) }]);
   expect(label.text).toMatch(/^x+…$/);
   expect(label.whole).toBe("x".repeat(200));
 });
 
-test("texts of dimension lines do not overlap; the first always finds its place where there is one", () => {
+test("labels of dimension lines do not overlap; the first is always placed if there is room", () => {
   const dimensions = fc.array(
     fc
       .tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.double({ min: 0, max: 1, noNaN: true }))
@@ -112,7 +112,7 @@ describe("the axis", () => {
       );
   });
 
-  test("what lies outside is at the edge", () => {
+  test("clamps times outside its range to the edge", () => {
     const scale = new Scale({ from: 100, to: 200 }, 100);
     expect([scale.x(50), scale.x(150), scale.x(900), scale.width(0, 150)]).toEqual(["0%", "50%", "100%", "50%"]);
     expect(new Scale({ from: 100, to: 100 }, 100).x(100)).toBe("0%");

@@ -32,20 +32,17 @@ there(
       return page;
     }
 
-    test.each(VIEWS)(
-      "$width pixels, $scheme: asks for nothing, and nothing sticks out, leaves its drawing or covers another",
-      async (view) => {
-        const requests: string[] = [];
-        const page = await opened(view, requests);
-        expect(await faults(page)).toEqual([]);
-        await page.screenshot({ path: join(FOLDER, `report-${view.width}-${view.scheme}.png`) });
-        await page
-          .locator("#case-partition-90s")
-          .screenshot({ path: join(FOLDER, `case-${view.width}-${view.scheme}.png`) });
-        await page.close();
-        expect(requests).toEqual([]);
-      },
-    );
+    test.each(VIEWS)("$width pixels, $scheme: renders without requests, overflow or overlap", async (view) => {
+      const requests: string[] = [];
+      const page = await opened(view, requests);
+      expect(await faults(page)).toEqual([]);
+      await page.screenshot({ path: join(FOLDER, `report-${view.width}-${view.scheme}.png`) });
+      await page
+        .locator("#case-partition-90s")
+        .screenshot({ path: join(FOLDER, `case-${view.width}-${view.scheme}.png`) });
+      await page.close();
+      expect(requests).toEqual([]);
+    });
 
     test("the keyboard reaches every case from the table, and its figures", async () => {
       const page = await opened({ width: 1280, scheme: "light" });
@@ -64,7 +61,7 @@ there(
       await page.close();
     });
 
-    test("on paper it is light, without navigation, and no drawing is cut off", async () => {
+    test("in print it is light, without navigation, and no drawing is cut off", async () => {
       const page = await opened({ width: 794, scheme: "dark" });
       await page.emulateMedia({ media: "print", colorScheme: "dark" });
       expect(await page.evaluate<string>("getComputedStyle(document.body).backgroundColor")).toBe("rgb(255, 255, 255)");
@@ -73,7 +70,7 @@ there(
       await page.close();
     });
 
-    test("texts that overlap, one that leaves its drawing and a page that is too wide are noticed", async () => {
+    test("detects overlapping text, text outside its drawing and a page that is too wide", async () => {
       const page = await opened({ width: 800, scheme: "light" });
       await page.evaluate(`
       const [first, second, third] = document.querySelectorAll("svg.plot text[data-label]");

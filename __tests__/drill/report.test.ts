@@ -30,7 +30,7 @@ describe("the page", () => {
     expect(open).toEqual([]);
   });
 
-  test("loads nothing, runs nothing, and its links lead to places of its own", () => {
+  test("loads nothing, runs nothing, and has only internal links", () => {
     expect(page).not.toMatch(/<(script|img|link|iframe|object|embed|image|use)\b|@import|\bon\w+=/i);
     expect([...page.matchAll(/url\(([^)]*)\)/g)].every(([, target]) => target === "#stripes")).toBe(true);
     expect(page).toContain("default-src 'none'");
@@ -62,7 +62,7 @@ describe("the page", () => {
     expect(count(page, /<svg class="plot"/g)).toBe(report.runs.length);
   });
 
-  test("runs that broke off and were begun again are counted and told, wherever the drill is summed up", () => {
+  test("aborted and restarted runs are counted in every summary", () => {
     const { caseId, title, startedAt } = report.runs[0];
     const held = {
       ...report,
@@ -83,7 +83,7 @@ describe("the page", () => {
     expect(JSON.parse(recordJson(begunAgain)).brokeOff).toHaveLength(1);
   });
 
-  test("what a report says is text, never markup", () => {
+  test("text from a report is escaped", () => {
     const planted = "\"><script>1</script>'&";
     const [run] = report.runs;
     const hostile: CaseRun = {
@@ -114,7 +114,7 @@ describe("the page", () => {
 
   test("is the same for the same report", () => expect(drillPage(exampleReport())).toBe(page));
 
-  test("is a page for a report without a run, too", () => {
+  test("also renders a report without runs", () => {
     const empty = drillPage(exampleReport({ runs: [] }));
     expect(empty).toContain(verdictTitle(exampleReport({ runs: [] })));
     expect(empty).not.toMatch(/NaN|Infinity|undefined/);
@@ -134,7 +134,7 @@ describe("the verdict in words", () => {
   ])("%s", (_name, more, words) => expect(verdictTitle(exampleReport(more))).toMatch(words));
 });
 
-test("time with two at once is marked as bad for the plain policy, and for the lease where it is not expected", () => {
+test("an overlap is marked as bad for the plain policy, and for the lease when unexpected", () => {
   const lease = (shown: string): string => /<div class="card lease">.*?<\/div>/s.exec(shown)![0];
   expect(lease(page)).toContain(": A whole node is paused");
   expect(lease(page)).not.toContain('class="figure twice"');
@@ -150,7 +150,7 @@ test("time with two at once is marked as bad for the plain policy, and for the l
 });
 
 describe("a timeline", () => {
-  test("paints what two ran at once, and nothing where they did not", () => {
+  test("highlights overlaps, and nothing else", () => {
     expect(count(drawn(runOf("partition-90s")), /class="overlap"/g)).toBe(1);
     expect(count(drawn(runOf("node-killed")), /class="overlap"/g)).toBe(0);
     const touching = runOf("node-killed");
@@ -170,7 +170,7 @@ describe("a timeline", () => {
     expect(drawn(runOf("consul-cut-short"))).not.toContain("dimension gap");
   });
 
-  test("shades from the fault to the heal, and nothing when it was over at once or an act", () => {
+  test("shades from the fault until it is healed, and not for a momentary fault or an operator action", () => {
     expect(drawn(runOf("partition-30s"))).toMatch(/<rect class="fault" x="13.793%" width="51.724%"/);
     expect(drawn(runOf("drain"))).not.toContain('<rect class="fault"');
     const momentary = {
@@ -180,7 +180,7 @@ describe("a timeline", () => {
     expect(drawn(momentary)).not.toContain('<rect class="fault"');
   });
 
-  test("has the same lanes for both policies; two at once on one node have a lane each", () => {
+  test("has the same lanes for both policies; concurrent workers on one node get a lane each", () => {
     const run = runOf("count-2");
     expect(nodesOf(run)).toEqual(["server-1"]);
     expect(lanesOf("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual(["server-1", "server-2"]);
@@ -196,7 +196,7 @@ describe("a timeline", () => {
     ).toEqual([[1, 2], [3]]);
   });
 
-  test("a lease that was held before the run is drawn, too, though its log says nothing of it within the run", () => {
+  test("a lease acquired before the run is drawn too, although the log has no entry for it within the run", () => {
     const run = runOf("partition-30s");
     expect(run.phases[0].phase).toBe("draining");
     expect(lanesOf("lease", run, ["server-2"])[0].phases[0]).toMatchObject({
@@ -229,7 +229,7 @@ describe("times", () => {
 });
 
 describe("as data", () => {
-  test("report.json is the report with what it comes to", () => {
+  test("report.json is the report with its summary", () => {
     const data = JSON.parse(reportJson(report)) as Record<string, unknown>;
     const { runs, ...known } = JSON.parse(JSON.stringify(report)) as DrillReport;
     expect(data).toMatchObject({ format: 1, verdict: "incomplete", ...known, runs });
@@ -247,7 +247,7 @@ describe("as data", () => {
     ]);
   });
 
-  test("docs/drill.json is the same without who ran when, and docs/reference/drill.md tells every field", () => {
+  test("docs/drill.json is the same without the timelines, and docs/reference/drill.md documents every field", () => {
     const record = JSON.parse(recordJson(report)) as Record<string, unknown>;
     expect(record).not.toHaveProperty("runs");
     expect(drillMarginsSchema.parse(record).margins["dead-after"]).toEqual({
@@ -267,7 +267,7 @@ describe("as data", () => {
 });
 
 describe("in docs/", () => {
-  test("a row a case, with both policies and what was not run", () => {
+  test("one row per case, with both policies and the cases that were not run", () => {
     const text = drillSummary(drillRecord(report));
     expect(text).toContain(
       "| The worker's client is cut off for 90 s | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 of 360 orders | 3 of 3 |",
@@ -277,7 +277,7 @@ describe("in docs/", () => {
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);
   });
 
-  test("docs/reference/drill.md takes it in between its markers; without a record it keeps its figures", () => {
+  test("is inserted between the markers of docs/reference/drill.md, which keeps its figures without a record", () => {
     const page = readFileSync("docs/reference/drill.md", "utf8");
     const made = renderDrillPage(page, drillRecord(report));
     expect(made).toContain("**86.5 s**");

@@ -18,7 +18,7 @@ const killed: DrillCase = {
 const run = (drillCase: DrillCase, scene: SceneDouble, said: string[] = []) =>
   runCase(drillCase, scene, { repetition: 1, say: (line) => said.push(line), startedAt: "2026-01-01T00:00:00.000Z" });
 
-test("a lost node: arranged, watched, broken until the worker runs elsewhere, healed, well again, and measured", async () => {
+test("a lost node: arranged, observed, kept down until the worker runs elsewhere, healed, recovered, and measured", async () => {
   const scene = new SceneDouble();
   const found = await run(killed, scene);
   expect(scene.log).toEqual([
@@ -54,7 +54,7 @@ test("a gap beyond the bound fails, and says by how much", async () => {
   ]);
 });
 
-test("a second worker beside the first fails, however well all else is", async () => {
+test("a second concurrent worker fails the case, even if everything else is healthy", async () => {
   const scene = new SceneDouble();
   scene.replacedAfterMs = null;
   const perform = scene.perform;
@@ -72,7 +72,7 @@ test("a second worker beside the first fails, however well all else is", async (
   expect(found.measures.lease.overlapMs).toBeGreaterThan(29_000);
 });
 
-test("a worker that comes nowhere is waited for with a bound, and the fault is healed", async () => {
+test("the wait for a worker that never starts times out, and the fault is healed", async () => {
   const scene = new SceneDouble();
   scene.replacedAfterMs = 10_000_000;
   const began = scene.time;
@@ -82,7 +82,7 @@ test("a worker that comes nowhere is waited for with a bound, and the fault is h
   expect(found.expectations.find(({ id }) => id === "well-again")).toMatchObject({ held: false });
 });
 
-test("a lab that does not get well is waited for with a bound, and that fails the case", async () => {
+test("the wait for a lab that stays unhealthy times out, and fails the case", async () => {
   const scene = new SceneDouble();
   scene.wellAfterMs = Infinity;
   const found = await run(killed, scene);
@@ -114,7 +114,7 @@ test.each([500, 20_000, 34_000])("Ctrl-C after %d ms heals, ends the orders, and
   expect(scene.log.at(-1)).toBe("restore");
 });
 
-test("what is refused is told with Nomad's own words, and a case that expects it fails when it is taken", async () => {
+test("a refusal is reported with Nomad's message, and a case that expects one fails if Nomad accepts", async () => {
   const refusedCase = CASES.find(({ id }) => id === "scale-2")!;
   const scene = new SceneDouble();
   scene.replacedAfterMs = null;
@@ -125,7 +125,7 @@ test("what is refused is told with Nomad's own words, and a case that expects it
   expect(taken.expectations.filter(({ held }) => !held)).toMatchObject([{ id: "refused" }]);
 });
 
-test("an act that hands over is followed until another worker runs; one that should disturb nobody does not", async () => {
+test("an action that hands over is watched until another worker runs; a harmless one must not disturb the worker", async () => {
   const scene = new SceneDouble();
   scene.replacedAfterMs = 1_500;
   const handed = await run(
@@ -153,12 +153,12 @@ test("an act that hands over is followed until another worker runs; one that sho
   expect(disturbed.expectations.filter(({ held }) => !held)).toMatchObject([{ id: "undisturbed" }]);
 });
 
-describe("that a fault happened which nobody is to feel", () => {
+describe("confirming a fault that should not disturb the worker", () => {
   const cut = CASES.find(({ id }) => id === "cut-short")!;
   const notHeld = (found: Awaited<ReturnType<typeof run>>) =>
     found.expectations.filter(({ held }) => !held).map(({ id, found: seen }) => [id, seen]);
 
-  test("shows at the exchange while it lasts, and in no other silence", async () => {
+  test("needs a gap in orders at the exchange during the fault; other gaps do not count", async () => {
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     const began = scene.time;
     scene.cutOff = { from: began + 3_000, to: began + 7_000 };
@@ -172,7 +172,7 @@ describe("that a fault happened which nobody is to feel", () => {
     expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "0 ms"]]);
   });
 
-  test("is asked before it is undone; one that had no effect is healed, and proves nothing", async () => {
+  test("happens before the fault is healed; an ineffective fault is healed, and proves nothing", async () => {
     const silent = CASES.find(({ id }) => id === "leader-silent")!;
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     expect(passed(await run(silent, scene))).toBe(true);
@@ -186,7 +186,7 @@ describe("that a fault happened which nobody is to feel", () => {
   });
 });
 
-test("two workers since the case before fail this one", async () => {
+test("an overlap since the previous case fails this one", async () => {
   const scene = Object.assign(new SceneDouble(), { overlapBeforeMs: 120 });
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([
     { id: "two-between", found: expect.stringContaining("120 ms") },
@@ -198,7 +198,7 @@ test("a worker that writes no ingestion runs fails the case", async () => {
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
 });
 
-test("what Nomad takes of the plain job stays for its time; a fault's successor is waited for after the heal", async () => {
+test("a change that Nomad accepts for the plain job lasts its full time; a fault's successor is awaited after the heal", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;
   let undone = 0;

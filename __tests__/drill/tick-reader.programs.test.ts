@@ -32,7 +32,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   afterEach(() => reader.close());
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("whole lines as they come, half a line when it is whole, of an old file its end alone; and it knows when it has read all", async () => {
+  test("streams complete lines, holds back a partial line, reads only the tail of an old file, and knows when it has caught up", async () => {
     writeFileSync(file, Array.from({ length: 1_000 }, (_, i) => tick(i)).join(""));
     const record = new TickRecord();
     const clock = new DrillClock();
@@ -62,7 +62,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     expect(Math.abs(clock.now() - Number(process.hrtime.bigint()) / 1e6)).toBeLessThan(5);
   });
 
-  test("however many files there are, a reader that begins again goes on where it was", async () => {
+  test("a restarted reader resumes at its offsets, with any number of files", async () => {
     // Exceeds the size limit of a single program argument.
     const many = Array.from({ length: 900 }, (_, i) => `ticks.gvfx-worker.host_${i}_${"x".repeat(120)}.log`);
     const crowd = join(folder, "alloc", "a-2", "alloc", "data");
@@ -91,7 +91,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     rmSync(crowd, { recursive: true });
   });
 
-  test("a node that is not to be read is told, for nobody knows what ran there", async () => {
+  test("reports an unreadable node, because it is unknown what ran there", async () => {
     reader = new TickReader({
       engine: new Engine([shim]),
       nodes: [{ ...node, name: "server-2" }],

@@ -69,7 +69,7 @@ describeUnless(missing, "access on the tailnet", () => {
     }
   });
 
-  test("a rule that an operator adds by hand shows", async () => {
+  test("detects a rule that an operator adds by hand", async () => {
     await editPolicy(`.grants += [{ src: ["trader@lab.internal"], dst: ["tag:gvfx-db"], ip: ["tcp:5432"] }]`);
     try {
       const wrong = (await drillAccess()).filter(({ granted, reached }) => granted !== reached);
@@ -79,7 +79,7 @@ describeUnless(missing, "access on the tailnet", () => {
     }
   });
 
-  test("the key that foundation made brought in the witness, and brings in nobody else", async () => {
+  test("foundation's auth key enrolled the witness, and enrolls no other device", async () => {
     const { folder } = environment.backend as { folder: string };
     const { resources } = JSON.parse(readFileSync(join(folder, "foundation.tfstate"), "utf8")) as {
       resources: { type: string; instances: { attributes: { key: string } }[] }[];

@@ -32,7 +32,7 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
   }, 60_000);
   afterAll(async () => void (await askConsul(TRAFFIC, { method: "PUT", body: traffic })));
 
-  test("six crypto pairs and gold are brought by bounded calls", async () => {
+  test("six crypto pairs and gold are backfilled by bounded calls", async () => {
     const { backfill } = await json<{
       backfill: readonly { readonly pair: string; readonly outcome: string; readonly calls: number }[];
     }>("backfill", "--gold", "--fresh");

@@ -90,7 +90,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     await eventually(120, async () => void (await gvfxLab("status")));
   }, 300_000);
 
-  test("Convex may delete an object, and no version of one", async () => {
+  test("Convex may delete an object, but not its versions", async () => {
     const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = await secret("data/objectstore-convex");
     const store = new AwsClient({
       accessKeyId: AWS_ACCESS_KEY_ID,
@@ -116,7 +116,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   });
 
   test(
-    "a run stores everything, with the clusters' snapshots and what was deleted a moment before, and says so where the guardian looks",
+    "a run stores everything, including cluster snapshots and just-deleted objects, and writes its status for the guardian",
     async () => {
       const written = await baseBackup();
       expect(written.warning).toBeUndefined();
@@ -240,7 +240,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   }, 900_000);
 
   test(
-    "taken at a random moment of a load that stores and deletes files, it has every file that its rows name",
+    "a backup taken at a random moment, while files are stored and deleted, has every file that its rows reference",
     async () => {
       const over = new AbortController();
       const kept: string[] = [];

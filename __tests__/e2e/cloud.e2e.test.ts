@@ -162,7 +162,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(policy.tests).toEqual(ours.tests);
   });
 
-  test("nodes carry the platform's tags beside those that they had, and drop out for no expired key", () => {
+  test("nodes get the platform's tags in addition to their own, and their keys do not expire", () => {
     expect(
       cloud.tailnet.devices
         .slice(0, 2)
@@ -177,14 +177,14 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     ]);
   });
 
-  test("split DNS sends consul to both nodes, and the operator's own domain where it went", () => {
+  test("split DNS sends consul to both nodes, and keeps the operator's own domain", () => {
     expect(cloud.tailnet.splitDns).toEqual({
       ...OPERATORS_DNS,
       consul: environment.nodes.map((node) => node.tailnetAddress),
     });
   });
 
-  test("the public side of the witness admits Tailscale and no TCP", () => {
+  test("the witness's public firewall admits Tailscale and no TCP", () => {
     expect(cloud.vultr.firewalls).toHaveLength(1);
     expect(
       cloud.vultr.firewalls[0].rules.map(({ protocol, port, ip_type }) => `${protocol} ${port} ${ip_type}`).sort(),
@@ -192,7 +192,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(cloud.vultr.instances[0].firewall_group_id).toBe(cloud.vultr.firewalls[0].id);
   });
 
-  test("the witness is what the environment asks for, and its user data is cloud-init with the host key that was promised", async () => {
+  test("the witness matches the environment, and its user data is cloud-init with the pinned host key", async () => {
     expect(cloud.vultr.instances).toMatchObject([
       {
         hostname: "witness",
@@ -207,7 +207,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(JSON.parse(/ed25519_public: (".*")/.exec(userData)![1])).toBe((await folder.outputs())["host-key"]);
   });
 
-  test("it joined by a key for one machine, with the key's tags, and its tailnet address was read back", async () => {
+  test("the witness joined with a single-use key, has the key's tags, and its tailnet address was read back", async () => {
     expect(cloud.consoles).toEqual([]);
     expect(cloud.tailnet.devices[2]).toMatchObject({
       hostname: "witness",
@@ -249,7 +249,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(JSON.stringify(cloud.vultr.instances)).toContain(secrets[0]);
   });
 
-  test("no other host was asked: the doubles refuse all but Vultr and Tailscale", () => {
+  test("no other host was contacted: the doubles refuse all but Vultr and Tailscale", () => {
     expect(cloud.refused).toEqual([]);
   });
 
@@ -258,7 +258,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     let undo: () => void = () => undefined;
     afterEach(() => undo());
 
-    test("a rule opened to TCP is drift, and is made anew as it should be", async () => {
+    test("a rule opened to TCP is drift, and is recreated correctly", async () => {
       const [{ rules }] = cloud.vultr.firewalls;
       const [rule] = rules;
       const before = { ...rule };
@@ -270,7 +270,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect(words(output)).toContain("Plan: 1 to add, 0 to change, 1 to destroy.");
     });
 
-    test("a rule added by hand, which no state knows, is refused, with what to do", async () => {
+    test("a manually added rule that is in no state is refused, with the fix", async () => {
       const [group] = cloud.vultr.firewalls;
       const added = cloud.vultr.addRule(group, {
         ip_type: "v4",
@@ -287,14 +287,14 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       );
     });
 
-    test("a rule that was taken away is drift", async () => {
+    test("a deleted rule is drift", async () => {
       const [{ rules }] = cloud.vultr.firewalls;
       const [rule] = rules.splice(0, 1);
       undo = () => rules.unshift(rule);
       expect(words((await plan()).output)).toContain("Plan: 1 to add, 0 to change, 0 to destroy.");
     });
 
-    test("tags that were taken off a node are drift", async () => {
+    test("tags removed from a node are drift", async () => {
       const [node] = cloud.tailnet.devices;
       const { tags } = node;
       undo = () => void (node.tags = tags);
@@ -319,14 +319,14 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect(words(opened.output)).toContain('{"dst":["*"],"ip":["*"],"src":["*"]}');
     });
 
-    test("a witness that is gone at Vultr is made anew by one deploy, even if the tailnet remembers the former one", async () => {
+    test("a witness deleted at Vultr is recreated by one deploy, even if the tailnet still lists the former one", async () => {
       undo = () => undefined;
       cloud.vultr.instances.splice(0, 1);
       await madeAnew("100.64.0.14");
       expect(cloud.tailnet.devices.at(-1)?.hostname).toMatch(/^witness-20\d{12}$/);
     });
 
-    test("so is one that never joined: its key has run out by then", async () => {
+    test("a witness that never joined is recreated too, although its key has expired", async () => {
       undo = () => undefined;
       cloud.tailnet.devices.pop();
       await madeAnew("100.64.0.15");
@@ -344,7 +344,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect([status, status === 0 ? "" : output]).toEqual([0, ""]);
     }
 
-    test("a key that Vultr does not know is refused, with its answer", async () => {
+    test("a key that Vultr does not know is refused, with its response", async () => {
       const key = process.env.VULTR_API_KEY;
       undo = () => void (process.env.VULTR_API_KEY = key);
       process.env.VULTR_API_KEY = "another";
@@ -354,7 +354,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     });
   });
 
-  test("destroy leaves nothing at Vultr and no way in, and the operator's own as it was", async () => {
+  test("destroy leaves nothing at Vultr and no access, and keeps the operator's own settings", async () => {
     const { policy } = cloud.tailnet;
     const destroyed = await terraform("destroy", "-auto-approve", "-input=false");
     expect(destroyed.status === 0 ? "" : destroyed.output).toBe("");

@@ -51,7 +51,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
   }, 60_000);
 
   test.each(["restart", "kill"])(
-    "%s of Convex under load loses no row, and ingestion goes on",
+    "%s of Convex under load loses no row, and ingestion continues",
     async (action) => {
       const ids = async () =>
         new Set(

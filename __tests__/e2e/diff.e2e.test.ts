@@ -40,12 +40,12 @@ async function seconds(work: () => Promise<unknown>): Promise<number> {
 describeUnless(labMissing(), "what a deploy would do", () => {
   afterAll(() => synthesizeLab(), 60_000);
 
-  test("after a deploy: nothing, in every stack", async () => {
+  test("no stack has changes after a deploy", async () => {
     const { output } = await gvfxDiff([], [0, 1, 2]);
     for (const stack of STACK_IDS) expect(output).toContain(`${stack}: no change`);
   }, 180_000);
 
-  test("the data plane on another node is told in words, and is red", async () => {
+  test("moving the data plane to another node is described, and is red", async () => {
     const { status, output } = await gvfxDiff(["data-plane"], [0, 1, 2], MOVED);
     expect(output).toMatch(/^WARNING: \d+ destructive change/);
     expect(output).toMatch(/!! data-plane: job gvfx-postgres would be changed: it would start without its data/);
@@ -53,7 +53,7 @@ describeUnless(labMissing(), "what a deploy would do", () => {
     expect(status).toBe(2);
   }, 120_000);
 
-  test("costs little more than the plan that it tells of", async () => {
+  test("takes little longer than the plan that it describes", async () => {
     await synthesizeLab();
     await barePlan();
     const shortest = { bare: Infinity, diff: Infinity };

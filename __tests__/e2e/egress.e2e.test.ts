@@ -85,7 +85,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     expect(Math.max(...pauses)).toBeLessThan(LONGEST_GAP_S * 1_000);
   };
 
-  test("worker and API leave by the witness, and everything else by the node's own way", async () => {
+  test("the worker and the API exit through the witness, and everything else through the node's own route", async () => {
     await ordersComeFrom(WITNESS);
     const ask = [
       "bun",
@@ -168,7 +168,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     await allWereTaken();
   });
 
-  test("each node is emptied in turn, as by a deploy of the nodes", async () => {
+  test("each node is drained in turn, as in a node rollout", async () => {
     await run(process.execPath, ["scripts/gvfx.mjs", "drill", "failover"], {
       env: { GVFX_ENV: WITH_EGRESS, CI: "true" },
     });
@@ -206,7 +206,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
     expect((await orders()).refusedBySource).toEqual({});
   });
 
-  test("a node that leaves by an address of its own gives the worker to the other one", async () => {
+  test("a node with an unlisted egress address hands the worker to the other node", async () => {
     const [{ NodeName: node }] = await running(JOBS.worker);
     // Imitates a manual change that an operator might make while debugging.
     await inMachine(

@@ -148,7 +148,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(`${commands[0]} ${initFlags()}`);
   });
 
-  step("doctor passes once Consul has what it printed", 10, async () => {
+  step("doctor passes once its printed fixes are applied to Consul", 10, async () => {
     await type(commands[1], { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);

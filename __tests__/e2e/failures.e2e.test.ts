@@ -30,7 +30,7 @@ describeUnless(labMissing(), "failures", () => {
     await well();
   }, 240_000);
 
-  test("a node is killed: its services answer through the other one, the worker moves, and all is well when it is back", async () => {
+  test("a node is killed: the other node serves its requests, the worker moves, and everything is healthy once it returns", async () => {
     const [worker] = await running(JOBS.worker);
     // The data node's jobs cannot move, so the test kills the other node.
     const lost = "server-2";
@@ -67,7 +67,7 @@ describeUnless(labMissing(), "failures", () => {
     ).toEqual(["ready", "ready"]);
   }, 300_000);
 
-  test("a node that hangs for ten seconds keeps what cannot move: Postgres, MinIO and Convex go on where they were", async () => {
+  test("a node that hangs for ten seconds keeps its Postgres, MinIO and Convex allocations", async () => {
     const stateful = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
     const ids = async () =>
       (await Promise.all(stateful.map((job) => running(job))))
@@ -82,7 +82,7 @@ describeUnless(labMissing(), "failures", () => {
     expect(await ids()).toEqual(before);
   }, 300_000);
 
-  test("a node is cut off: the scheduler notices, and nothing is left twice after the cut is healed", async () => {
+  test("a node is partitioned: the scheduler notices, and nothing runs twice after the partition heals", async () => {
     await expectOneWorkerDuring(async () => {
       await gvfxLab("break", "partition", "server-2");
       await eventually(60, async () =>
@@ -116,7 +116,7 @@ describeUnless(labMissing(), "failures", () => {
   }, 300_000);
 
   testWithTailnet(
-    "the tailnet's control server is away: members go on, and a node that boots meanwhile has its address and its peers",
+    "the tailnet's control server is down: members keep working, and a node that boots meanwhile has its address and its peers",
     async () => {
       await gvfxLab("break", "stop", "control");
       expect((await request(SECOND_GATEWAY)).status).toBe(200);

@@ -210,7 +210,7 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
     expect(await typed("npm run gvfx -- deploy --yes")).not.toContain("Apply complete");
   }, 1_800_000);
 
-  test("the reader's token and the nodes' key show how it is: well, but for a first backup that is not due yet", async () => {
+  test("with the reader's token and the nodes' key, the platform shows as healthy, except for a first backup that is not due yet", async () => {
     const output = ["-chdir=cdktf.out/stacks/foundation", "output", "-raw", "reader-token"];
     const NOMAD_TOKEN = (await run("terraform", output, { cwd: checkout })).output;
     const gvfx = (...args: string[]) =>

@@ -46,7 +46,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     });
   });
 
-  test("every panel has something to draw", async () => {
+  test("every panel has data", async () => {
     const panels = screen(environment).sections.flatMap((section) => section.panels);
     // These panels may be empty: the doubles record orders only at the exchange, and the first backup may take ten
     // minutes.
@@ -70,7 +70,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     });
   });
 
-  test("a lost witness is told once, with the command that helps, and that it is back", async () => {
+  test("a lost witness alerts once with the fix, and again when it returns", async () => {
     const before = (await told()).length;
     const { summary, help } = alertRules(environment).find(({ alert }) => alert === "NodeAway")!;
     const said = summary.replace("{{ $labels.node }}", "witness");

@@ -110,14 +110,14 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
   }, 480_000);
 
-  test("the admin key of either side is made, accepted and never printed unasked", async () => {
+  test("each side's admin key is generated, accepted, and printed only on request", async () => {
     for (const args of [["--store"], ["--side", "legacy"]]) {
       const { said } = await gvfxData(["admin-key", ...args]);
       expect(said).not.toMatch(/\|01[0-9a-f]{40}/);
     }
   }, 60_000);
 
-  test("a data set of every kind of value goes into legacy's Convex and comes back to the byte", async () => {
+  test("a data set with every kind of value is imported into legacy's Convex and exported byte for byte", async () => {
     const report = await json<SnapshotReport>(["validate", set]);
     expect(report.problems).toEqual([]);
     expect(report.tables.filter(({ documents }) => documents > 0).length).toBeGreaterThan(3);
@@ -131,7 +131,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(ofOurs(tables).length).toBeGreaterThan(4);
   }, 300_000);
 
-  test("a truncated, a changed and a foreign file are refused before anything is asked of Convex, and the place is named", async () => {
+  test("truncated, modified and foreign files are refused before Convex is contacted, and the location is named", async () => {
     const cut = join(folder, "cut.zip");
     copyFileSync(set, cut);
     truncateSync(cut, Math.floor(statSync(set).size / 2));
@@ -142,12 +142,12 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(none.said).toMatch(/package\.json/);
   }, 120_000);
 
-  test("a target that holds something is refused without the explicit word", async () => {
+  test("a non-empty target is refused without the explicit flag", async () => {
     const refused = await gvfxData(["import", set, "--to", "nomad"], [1]);
     expect(refused.said).toMatch(/--replace-everything/);
   }, 120_000);
 
-  test("killed in the middle of the move it says how it stands, is taken up again, and legacy then writes into the platform's Convex", async () => {
+  test("a move killed midway reports its status and resumes, and legacy then writes into the platform's Convex", async () => {
     await gvfxData(["move", "--dry-run", "--replace-everything"]);
     // The step's title: the preflight's estimate names the import too.
     await killedAt(/^\d+\/\d+ Import /m, "move", "--replace-everything");
@@ -170,7 +170,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await eventually(A_RUN, async () => expect((await newestRun()) > before).toBe(true));
   }, 600_000);
 
-  test("what was moved is what there was, to the byte, and goes back the same way", async () => {
+  test("the moved data matches byte for byte, and moves back the same way", async () => {
     const there = join(folder, "there.zip");
     await gvfxData(["export", "--from", "nomad", "--out", there]);
     const { tables } = await json<{ tables: TableDiff[] }>(["diff", set, there], [0, 1]);

@@ -162,13 +162,13 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
   }, 600_000);
 
-  test("a second move is refused, and leaves nothing that counts as one", async () => {
+  test("a second move is refused, and is not recorded as a move", async () => {
     expect((await gvfx("data move --replace-everything")).status).toBe(1);
     expect(moves(MOVES)).toHaveLength(2);
     expect((await gvfx("data move status")).said).toContain(`Data move ${moves(MOVES)[0]}: finished`);
   }, 60_000);
 
-  test("in each step of a cutover too; interrupted on its way back, it says that no worker runs", async () => {
+  test("the same holds in each step of a cutover; interrupted during its rollback, it reports that no worker runs", async () => {
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
     await gvfxData(["coverage", "--gold", "--wait", "4m"]);
     const { status, said, intrusions } = await withOthers("cutover run", [
@@ -222,7 +222,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect((await gvfx("lease give nomad --legacy-worker-stopped")).said).toContain("cutover roll-back");
   }, 2_100_000);
 
-  test("the way back gives back: legacy is on its own Convex, which has what was kept", async () => {
+  test("the rollback returns legacy to its own Convex, which has the retained data", async () => {
     const { status, said } = await gvfx("cutover roll-back");
     expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("is back at legacy")]);
     expect(said).toContain("which matches the move's snapshot");

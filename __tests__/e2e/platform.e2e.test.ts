@@ -83,7 +83,7 @@ describeUnless(labMissing(), "the lab", () => {
     expect(said).toMatch(lab.tailnet ? /Vultr is turned off/ : /Vultr and tailnet are turned off/);
   });
 
-  test("three Nomad voters, three Consul servers, every job running in the number that it asks for", async () => {
+  test("has three Nomad voters, three Consul servers, and every job at its desired count", async () => {
     const { Voters } = JSON.parse((await askNomad("/v1/operator/autopilot/health")).text) as { Voters: string[] };
     expect(Voters).toHaveLength(3);
     expect(JSON.parse((await askConsul("/v1/status/peers")).text)).toHaveLength(3);
@@ -101,7 +101,7 @@ describeUnless(labMissing(), "the lab", () => {
     expect((await inMachine(name, "sh", "-c", script)).output.trim()).toMatch(/^(v2|8192)$/);
   });
 
-  describe("without a token, or with one for something else, everything is refused", () => {
+  describe("requests without a token, or with an unrelated one, are refused", () => {
     test("Nomad's API", async () => {
       for (const path of ["/v1/jobs", "/v1/nodes", `/v1/var/gvfx/market?namespace=${namespace}`, "/v1/agent/self"])
         expect([path, (await askNomad(path, { headers: {} })).status]).toEqual([path, 403]);
@@ -112,7 +112,7 @@ describeUnless(labMissing(), "the lab", () => {
       ).toBe(403);
     });
 
-    test("Nomad's API speaks TLS only, signed by the cluster's own authority", async () => {
+    test("Nomad's API accepts only TLS, with a certificate from the cluster's CA", async () => {
       const { nomad, consul } = access();
       await expect(request(nomad.address.replace("https:", "http:") + "/v1/jobs").then((a) => a.status)).resolves.toBe(
         400,
@@ -122,7 +122,7 @@ describeUnless(labMissing(), "the lab", () => {
       );
     });
 
-    test("Nomad's RPC speaks TLS with a client certificate of the cluster's authority, and nothing else", async () => {
+    test("Nomad's RPC accepts only TLS with a client certificate from the cluster's CA", async () => {
       // The port is not published, so one node probes another, using Nomad's protocol byte.
       const answers = JSON.parse((await inMachine("server-1", "python3", "-c", RPC_QUESTIONS)).output) as Record<
         string,
@@ -173,7 +173,7 @@ describeUnless(labMissing(), "the lab", () => {
       expect(JSON.parse((await askConsul("/v1/session/list", { token: "" })).text)).toEqual([]);
     });
 
-    test("the node's own Consul agent lends its token to nobody", async () => {
+    test("the node's Consul agent does not apply its own token to anonymous requests", async () => {
       const { output } = await inMachine(
         "server-1",
         "curl",
@@ -198,7 +198,7 @@ describeUnless(labMissing(), "the lab", () => {
     });
   });
 
-  test("certificates: every server shows one of the cluster's authority for its own name", async () => {
+  test("every server presents a certificate from the cluster's CA for its own name", async () => {
     const { nomad } = access();
     for (const { machine, on } of lab.published.filter((p) => p.port === 4646)) {
       const peer = await new Promise<string>((done, failed) => {
@@ -215,7 +215,7 @@ describeUnless(labMissing(), "the lab", () => {
     }
   });
 
-  test("the legacy host answers by SSH with its pinned key, and runs what was started by hand, but for the worker, which is Nomad's", async () => {
+  test("the legacy host accepts SSH with its pinned key, and runs its hand-started processes except the worker, which Nomad runs", async () => {
     const options = writeSshLogin(environment, lab, access());
     const legacy = listSshEndpoints(environment, lab).find(({ machine }) => machine === "legacy")!;
     const { output } = await run("ssh", [
@@ -255,7 +255,7 @@ describeUnless(labMissing(), "the lab", () => {
     });
   }, 90_000);
 
-  test("the API's name answers inside an app container, and on a user's device", async () => {
+  test("the API's name resolves inside an app container, and on a user's device", async () => {
     const script = `const r = await fetch(${JSON.stringify(API_HEALTH)}); console.log(r.status, await r.text())`;
     expect((await inTask(JOBS.frontend, "frontend", "bun", "-e", script)).output).toMatch(/^200 .*"status":"ok"/);
     expect(
@@ -263,7 +263,7 @@ describeUnless(labMissing(), "the lab", () => {
     ).toContain('"status":"ok"');
   }, 30_000);
 
-  describe("the worker is one", () => {
+  describe("the worker is a singleton", () => {
     const status = () => gvfxLease<LeaseStatus>("status");
     /** Returns the status that each registered allocation reports. */
     const said = ({ seen: { workers } }: LeaseStatus) =>
@@ -275,7 +275,7 @@ describeUnless(labMissing(), "the lab", () => {
               : { problem: worker.problem },
           );
 
-    test("exactly one holds the lease, and it is Nomad's: up gave it", async () => {
+    test("exactly one worker holds the lease: Nomad's, as lab up assigned it", async () => {
       const [worker] = await running(JOBS.worker);
       await eventually(30, async () =>
         expect(await status()).toMatchObject({
@@ -287,7 +287,7 @@ describeUnless(labMissing(), "the lab", () => {
       );
     }, 45_000);
 
-    test("given to legacy, Nomad's stands by within seconds and ingests nothing; given back, it runs; and never do two", async () => {
+    test("Nomad's worker stands by within seconds when legacy is given the lease, runs when it is given back, and never overlaps", async () => {
       // A run lasts ten seconds, so this includes those already in progress.
       const since = new Date(Date.now() - 30_000);
       const before = (await running(JOBS.worker)).map(({ ID }) => ID);
@@ -370,7 +370,7 @@ describeUnless(labMissing(), "the lab", () => {
     ["Ctrl-C", "SIGINT", true],
     ["a crash of the command, whose Terraform runs on", "SIGKILL", false],
   ] as const)(
-    "after %s in the middle of a deploy, up goes on where it was",
+    "after %s in the middle of a deploy, lab up resumes",
     async (_what, signal, wholeGroup) => {
       const child = spawn(process.execPath, ["scripts/gvfx.mjs", "lab", "up"], {
         env: { ...process.env, ...GVFX_LAB },
@@ -433,7 +433,7 @@ describeUnless(labMissing(), "the lab", () => {
     }
   });
 
-  test("what a deploy says holds no token either", async () => {
+  test("a deploy's output contains no token either", async () => {
     const { consul, vault, nomad } = access();
     const secrets = [consul.token, vault!.token, nomad.token];
     for (const stack of LAB_STACKS) {

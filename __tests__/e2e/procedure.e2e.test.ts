@@ -203,7 +203,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
     expect(rehearsal?.seconds).toBeLessThan(REHEARSAL_GOAL_S));
 
   test(
-    "the way back, killed in each of its steps, comes to the same end by the same command",
+    "the rollback, killed in each of its steps, reaches the same result when the command is repeated",
     async () => {
       const [since, under] = [new Date(), await load()];
       let killed: string[];
@@ -222,7 +222,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
   );
 
   test(
-    "the way to Nomad, killed in each of its steps, comes to the same end by the same command",
+    "the cutover to Nomad, killed in each of its steps, reaches the same result when the command is repeated",
     async () => {
       const [since, under] = [new Date(), await load()];
       let killed: string[];

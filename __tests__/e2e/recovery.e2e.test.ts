@@ -43,7 +43,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
 
 describeUnless(labMissing(), "a witness that is lost with all that it held", () => {
   test(
-    "is made anew by one deploy, joins by a key of its own, and votes",
+    "is recreated by one deploy, joins with its own key, and votes",
     async () => {
       const engine = new Engine();
       const usedKeys = async (): Promise<number> => {

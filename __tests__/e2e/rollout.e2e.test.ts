@@ -74,7 +74,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     return { load: result, replayed: duplicates.length, seconds, failure };
   }
 
-  test("a good one is taken by canary: no request fails, none is repeated", async () => {
+  test("a good version is promoted after its canary: no request fails, none is repeated", async () => {
     const before = await version();
     await build("good", { LAB_VERSION: "2" });
     const { load, replayed, failure } = await roll("gvfx-lab/backend:good");
@@ -89,7 +89,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     ["is never healthy", "unhealthy", /health check: GET \/health of gvfx-api-alloc/],
     ["crashes", "crash", /health check: GET \/health of gvfx-api-alloc/],
   ])(
-    "a bad one that %s goes back by itself, no request fails, and the apply says why",
+    "a bad version that %s is auto-reverted, no request fails, and the apply says why",
     async (_what, fault, message) => {
       const healthy = await versionOfDouble();
       await build(fault, { LAB_FAULT: fault, LAB_VERSION: `bad-${fault}` });
@@ -106,7 +106,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     480_000,
   );
 
-  test("one that is well for 20 s and then fails half of its requests gets past the canary; the gateway keeps reads whole and repeats no write", async () => {
+  test("a version that is healthy for 20 s and then fails half its requests passes the canary; the gateway retries reads and repeats no write", async () => {
     await build("half", { LAB_FAULT: "half", LAB_VERSION: "bad-half" });
     const { load, replayed } = await roll("gvfx-lab/backend:half", Duration.seconds(30));
     expect(replayed).toBe(0);

@@ -130,7 +130,7 @@ describeUnderLoad("rotation, under load", () => {
     await synthesizeLab();
   });
 
-  test("certificates near their end are renewed by an ordinary deploy, one server at a time", async () => {
+  test("certificates near expiry are renewed by an ordinary deploy, one server at a time", async () => {
     const before = await onEachNode(certificateOf);
     // Simulates ageing: with a renewal period as long as the validity, every certificate is due.
     const near: Environment = {
@@ -148,7 +148,7 @@ describeUnderLoad("rotation, under load", () => {
     for (const [index, text] of after.entries()) expect(text).not.toBe(before[index]);
   }, 480_000);
 
-  test("gvfx rotate authority gossip-key certificates: the old authority is refused, the old key gone", async () => {
+  test("gvfx rotate authority gossip-key certificates: the old CA is refused, and the old key removed", async () => {
     const [oldCa, oldKeys] = [access().nomad.caPem, await onEachNode(keyringOf)];
     const before = rotation();
     quiet(
@@ -170,7 +170,7 @@ describeUnderLoad("rotation, under load", () => {
     expect((await askNomad("/v1/status/leader")).status).toBe(200);
   }, 900_000);
 
-  test("gvfx rotate of every token: the old ones are void, the new ones work, and nobody notices", async () => {
+  test("gvfx rotate of every token: the old ones are revoked, the new ones work, and users notice nothing", async () => {
     const roles = NOMAD_ROLES.map((role) => [role, outputOf("foundation", `${role}-token`)] as const);
     const old = [
       ...roles.map(([, token]) => token),
@@ -191,7 +191,7 @@ describeUnderLoad("rotation, under load", () => {
     expect(await Promise.all(now.map(holds))).toEqual(now.map(() => true));
   }, 900_000);
 
-  test("gvfx secrets rotate of the exchange's keys: api and worker are restarted, one copy at a time, and the worker handed over", async () => {
+  test("gvfx secrets rotate of the exchange's keys: api and worker restart one replica at a time, and the worker hands over", async () => {
     const measured = await underLoad("the exchange's keys", async () => {
       await run(process.execPath, ["scripts/gvfx.mjs", "secrets", "rotate", "BINGX_API_KEY", "--file", "-"], {
         env: GVFX_LAB,
@@ -203,7 +203,7 @@ describeUnderLoad("rotation, under load", () => {
     expect(measured.longestGapMs).toBeLessThan(30_000);
   }, 300_000);
 
-  test("gvfx secrets rotate of the API's token: reads go on; who comes with the old one is refused", async () => {
+  test("gvfx secrets rotate of the API's token: reads continue, and the old token is refused", async () => {
     const old = await apiToken();
     const measured = await underLoad("API_TOKEN", () => gvfx("secrets", "rotate", "API_TOKEN"));
     expect(measured).toMatchObject({ failed: { GET: 0 }, lost: 0, repeated: 0, overlaps: 0, smallestQuorum: 3 });
@@ -247,7 +247,7 @@ describeUnderLoad("rotation, under load", () => {
     }
   }, 300_000);
 
-  test("gvfx secrets rotate of everything in the data plane: interrupted for its restarts, and whole after; the backups open with the new key", async () => {
+  test("gvfx secrets rotate of all data plane secrets: service is interrupted by the restarts and recovers; the backups open with the new key", async () => {
     const measured = await underLoad("passwords of Postgres and MinIO, Convex's secret, the backups' key", () =>
       gvfx("secrets", "rotate", ...DATA_PLANE),
     );
@@ -257,7 +257,7 @@ describeUnderLoad("rotation, under load", () => {
     expect((await gvfxData(["backups"])).said).toMatch(/\d{4}-\d\d-\d\d/);
   }, 600_000);
 
-  test("after all of it a deploy would change nothing", async () => {
+  test("after all rotations a deploy would change nothing", async () => {
     await synthesizeLab();
     for (const stack of LAB_STACKS) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
   }, 180_000);

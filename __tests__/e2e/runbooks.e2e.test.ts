@@ -176,7 +176,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
   });
 
-  test("the data node is gone: trading resumes on the other node", async () => {
+  test("the data node is lost: trading resumes on the other node", async () => {
     await loseDataNodeAndRecover();
   });
 

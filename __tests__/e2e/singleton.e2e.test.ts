@@ -49,7 +49,7 @@ describeUnless(labMissing(), "the worker is one", () => {
     CASE_TAKES.milliseconds,
   );
 
-  test("what was seen means something: both workers ticked, and orders came, in every case", () => {
+  test("the evidence is meaningful: both workers ticked, and orders arrived, in every case", () => {
     expect(runs.map(({ caseId }) => caseId)).toEqual(SMOKE.map(({ id }) => id));
     for (const { caseId, stretches, duplicates } of runs)
       expect([caseId, new Set(stretches.map(({ policy }) => policy)).size, duplicates.ordersSent > 5]).toEqual([

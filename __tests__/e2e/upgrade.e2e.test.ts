@@ -138,7 +138,7 @@ describeUnless(
       await terraform.apply("foundation");
     }, 300_000);
 
-    test("one node after the other: no request fails, a quorum stays, the worker is one", async () => {
+    test("nodes upgrade one at a time: no request fails, quorum holds, and only one worker runs", async () => {
       const { longestGapMs, leaderlessMs, smallestQuorum, ...measured } = await underLoad(
         `upgrade to Nomad ${TO.nomad} and Consul ${TO.consul}`,
         () => deploy(TO),

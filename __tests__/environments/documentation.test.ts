@@ -6,7 +6,7 @@ import { somebodys } from "./somebody";
 
 const paths = (environment: object): string[] => documentationValues(environment).map(({ path }) => path);
 
-test("every value that stands for an operator's own is found, and none that is everybody's", () => {
+test("finds every placeholder for an operator's own value, and no generic value", () => {
   const found = paths(production);
   expect(found).toEqual(
     expect.arrayContaining([
@@ -31,12 +31,12 @@ test("every value that stands for an operator's own is found, and none that is e
   expect(found).not.toContain("images.postgres");
 });
 
-test("a file that is filled in has none, nor has the lab", () => {
+test("a filled-in file has no placeholders, nor has the lab", () => {
   expect(paths(somebodys(production))).toEqual([]);
   expect(paths(lab)).toEqual([]);
 });
 
-test("an address that equals the example's by chance counts as the operator's, once the values beside it do", () => {
+test("an address that equals the example's by chance counts as the operator's, once the related values are filled in", () => {
   const own = somebodys(production);
   expect(paths({ ...own, consul: production.consul })).toEqual([]);
   expect(paths({ ...own, consul: production.consul, lease: production.lease })).toEqual(
@@ -44,14 +44,14 @@ test("an address that equals the example's by chance counts as the operator's, o
   );
 });
 
-test("what is left elsewhere holds up no command that speaks to the cluster", () => {
+test("placeholders in other sections block no command that contacts the cluster", () => {
   const later = { ...somebodys(production), alerts: production.alerts };
   expect(paths(later)).toEqual(["alerts.destination", "alerts.deadManUrl"]);
   expect(leadsNowhere(documentationValues(later))).toBe(false);
   expect(filledIn(later, "environments/production.ts")).toBe(later);
 });
 
-test("an environment of nobody is refused with all that is to be filled in", () => {
+test("an unedited example is refused, with every value to fill in", () => {
   expect(() => filledIn(production, "environments/production.ts")).toThrow(
     problem("worked-example", { file: "environments/production.ts", paths: paths(production) }),
   );

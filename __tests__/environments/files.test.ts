@@ -31,12 +31,12 @@ test.each<[string, (text: string) => string | Buffer]>([
   ["with Windows' line ends", (text) => text.replaceAll("\n", "\r\n")],
   ["without a last line end", (text) => text.trimEnd()],
   ["with blanks at the ends of lines", (text) => text.replaceAll("\n", " \n")],
-])("%s they say the same", (_how, how) => {
+])("%s they have the same content", (_how, how) => {
   expect(saved(how)).toEqual(saved((text) => text));
   expect(authorityOf(env)).toBe(PEM + PEM);
 });
 
-test("images that are no JSON are refused, with what to do", () => {
+test("an images file that is not JSON is refused, with the fix", () => {
   writeFileSync(file("images"), "<<<<<<< HEAD\n{}");
   expect(() => imageLock(env)).toThrow(problem("no-json", { file: file("images") }));
 });

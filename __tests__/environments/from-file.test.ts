@@ -84,9 +84,9 @@ test.each([
     "two.ts",
     "export const [a, b] = [{ name: 'a', nodes: [] }, { name: 'b', nodes: [] }];",
   ],
-])("%s: that is told by its place", (scene, name, content) => refused(scene, written(name, content)));
+])("%s: the error gives its location", (scene, name, content) => refused(scene, written(name, content)));
 
-test("a file that is not there is no name", () => refused("no such file", join(folder, "absent.ts")));
+test("a missing file is not treated as an environment name", () => refused("no such file", join(folder, "absent.ts")));
 
 test("a copy of production is not production", async () => {
   copyFileSync(join(root, "environments", "production.ts"), join(folder, "copy.ts"));
@@ -98,7 +98,7 @@ test.each<[string, Partial<EnvironmentInput>]>([
   ["another's state folder, written otherwise", { backend: { kind: "local", folder: "./here/../state/" } }],
   ["another's rotation file", { nomad: { ...eu.nomad, authorityFile: "us.ca.pem" } }],
   ["another's authority file", { nomad: { ...eu.nomad, rotationFile: "us.rotation.json" } }],
-])("an environment that takes %s is refused", async (scene, taken) => {
+])("an environment that reuses %s is refused", async (scene, taken) => {
   const first = written("eu.json", eu);
   const us = {
     ...eu,

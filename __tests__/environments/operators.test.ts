@@ -10,7 +10,7 @@ import { digestOf, isShippedExample } from "../../environments/shipped";
 import { readSynthesized } from "../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../synth";
 
-test.each(["production", "staging"])("%s makes four stacks that keep every rule", (name) => {
+test.each(["production", "staging"])("%s synthesizes four stacks that pass every guardrail", (name) => {
   const folder = mkdtempSync(join(tmpdir(), "operators-"));
   try {
     synthesize(loadEnvironment(name), folder);

@@ -21,17 +21,17 @@ function findings(edits: Readonly<Record<string, unknown>>): readonly Finding[] 
   }
 }
 
-test("online learning has thresholds that the app takes", () => {
+test("online learning has thresholds that the app accepts", () => {
   const worker = { ...production.tuning.worker, ...ONLINE_LEARNING };
   expect(findings({ "tuning.worker": worker })).toEqual([]);
 });
 
-test("an unknown name says which there are", () => {
+test("an unknown name lists the valid ones", () => {
   for (const name of ["prod", "constructor"])
     expect(() => loadEnvironment(name)).toThrow(problem("no-environment", { name }));
 });
 
-test("staging shares the tailnet and nothing that has a name on it", () => {
+test("staging shares the tailnet, but no name on it", () => {
   const [p, s] = [environment, second];
   expect(s.tailnet.enabled && p.tailnet.enabled && s.tailnet.name).toBe(p.tailnet.enabled && p.tailnet.name);
   expect(s.tailnet.enabled && s.tailnet.tagPrefix).not.toBe(p.tailnet.enabled && p.tailnet.tagPrefix);
@@ -46,7 +46,7 @@ test("staging shares the tailnet and nothing that has a name on it", () => {
 
 const EGRESS = { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
 
-test("exit nodes are a tailnet's", () => {
+test("exit nodes require a tailnet", () => {
   const egress = { ...EGRESS, exitNodes: ["witness"] };
   expect(findings({ egress })).toEqual([]);
   const lab = { ...labWithoutTailnet, egress } as EnvironmentInput;
@@ -120,7 +120,7 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
 
 test.each(PLANTED)("finds %s", (_name, edits) => expect(findings(edits)).not.toEqual([]));
 
-test("each error is told by its place, with what is wrong and an example", async () => {
+test("each error gives its path, the problem and an example", async () => {
   const found = PLANTED.flatMap(([, edits]) => findings(edits));
   const once = new Map(found.map((finding) => [`${finding.path} ${finding.message}`, finding]));
   await expectRefused("every error of an environment", () => {
@@ -150,7 +150,7 @@ test("each error shows an example that is itself valid", () => {
   expect(found.map(({ example }) => example)).toEqual(["100.64.0.11", "6s"]);
 });
 
-test("a file that is no object is an error, not a crash", () => {
+test("a file that is not an object is an error, not a crash", () => {
   for (const input of [null, undefined, 3, "x", []])
     expect(() => parseEnvironment("planted", input)).toThrow(EnvironmentError);
 });

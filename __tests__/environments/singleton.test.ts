@@ -60,7 +60,7 @@ function messages(edits: Edits): string[] {
 
 const withId = (id: string) => expect.stringContaining(`[${id}] `);
 
-test("each inequality has its planted defects, and no two have one name", () => {
+test("each inequality has planted defects and a unique name", () => {
   expect(Object.keys(PLANTED).sort()).toEqual(INEQUALITIES.map(({ id }) => id).sort());
   expect(
     INEQUALITIES.filter(({ atLeast }) => atLeast.milliseconds > 0)
@@ -69,18 +69,18 @@ test("each inequality has its planted defects, and no two have one name", () => 
   ).toEqual([]);
 });
 
-test.each(INEQUALITIES.map(({ id }) => id))("%s broken by a little is refused, by name", (id) => {
+test.each(INEQUALITIES.map(({ id }) => id))("a narrow violation of %s is refused, by name", (id) => {
   expect(messages(PLANTED[id].broken)).toContainEqual(withId(id));
 });
 
 test.each(INEQUALITIES.filter(({ id }) => PLANTED[id].half).map(({ id }) => id))(
-  "%s with half a second left is refused, by name",
+  "%s with only half a second of margin is refused, by name",
   (id) => {
     expect(messages(PLANTED[id].half!)).toContainEqual(expect.stringMatching(new RegExp(`\\[${id}\\] .* 500ms.* 1s `)));
   },
 );
 
-test.each([environment, staging, loadEnvironment("lab")])("$name keeps every inequality with its margin", (env) => {
+test.each([environment, staging, loadEnvironment("lab")])("$name satisfies every inequality with its margin", (env) => {
   expect(
     INEQUALITIES.filter((inequality) => marginMs(inequality, env) < inequality.atLeast.milliseconds).map(
       ({ id }) => id,
@@ -88,7 +88,7 @@ test.each([environment, staging, loadEnvironment("lab")])("$name keeps every ine
   ).toEqual([]);
 });
 
-test("a message says which, with the numbers", () => {
+test("the message names the inequality and its values", () => {
   expect(messages({ "lease.lockDelay": "10500ms" })).toEqual([
     expect.stringMatching(
       /^lease\.lockDelay: \[lock-delay\] lease\.deadAfter ≤ lease\.lockDelay .*500ms.* 1s \(10s ≤ 10s500ms\)/,
@@ -104,14 +104,14 @@ test("the examples of an inequality are the worked example's values", () => {
   }
 });
 
-test("what does not hold in one section is found while another has an error of its own", () => {
+test("a violation in one section is found although another section has its own error", () => {
   expect(messages({ "lease.lockDelay": "10500ms", "ports.api": "x" })).toEqual([
     expect.stringContaining("ports.api"),
     withId("lock-delay"),
   ]);
 });
 
-test("the fall-back to https servers needs their authority, and reads a file in a lab only", () => {
+test("the fallback to https servers needs their CA, which only a lab may read from a file", () => {
   const planted = (fallback: unknown, more: Edits = {}) => messages({ "lease.fallback": fallback as string, ...more });
   expect(planted({ enabled: true })).toEqual([expect.stringMatching(/^lease\.fallback\.authority: /)]);
   expect(planted({ enabled: true }, { "consul.address": "http://100.64.0.21:8500" })).toEqual([]);
@@ -124,7 +124,7 @@ test("the fall-back to https servers needs their authority, and reads a file in 
   expect(planted({ enabled: false })).toEqual([expect.stringMatching(/^lease\.fallback\.reason: /)]);
 });
 
-test("a kill timeout admits the longest ordered stop, and a client admits it", () => {
+test("the kill timeout covers the longest graceful stop, and the client allows that timeout", () => {
   const { lease } = environment;
   expect(workerKillTimeout(lease).milliseconds - longestStop(lease).milliseconds).toBe(1_000);
   expect(MAX_KILL_TIMEOUT.isLongerThan(workerKillTimeout(lease))).toBe(true);

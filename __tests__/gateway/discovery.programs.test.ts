@@ -69,7 +69,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     backends = [staying];
   });
 
-  test("after more replacements than there are slots, every copy still has a check and gets calls", async () => {
+  test("after more replacements than there are slots, every replica still has a check and gets calls", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port });
     await gateway.serves();
     // Until the gateway is ready, it routes to replicas that have not passed a check yet.
@@ -97,7 +97,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     await gateway.stop();
   });
 
-  test("when no copy passes its check, reads still reach one; what changes something is refused and reaches none", async () => {
+  test("when no replica passes its check, reads still reach one; writes are refused and reach none", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port });
     await gateway.serves();
     for (const backend of backends) backend.health = 500;
@@ -112,7 +112,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     await gateway.stop();
   });
 
-  test("Consul falls silent: no call fails; with HAProxy's way of forgetting they would", async () => {
+  test("no call fails while Consul is unresponsive, although calls fail with a short DNS hold time", async () => {
     // A shorter DNS timeout, so that the outage spans several queries.
     const soon = ["timeout retry 1s", "timeout retry 100ms"] as const;
     const [gateway, forgetful] = await Promise.all([

@@ -13,7 +13,7 @@ test("listens on the app's fixed ports", () => {
   expect(config.match(/^ {2}bind .*$/gm)).toEqual(["  bind :3000", "  bind :8787", "  bind :9101"]);
 });
 
-test("never replays a POST, PUT, PATCH or DELETE: every frontend switches replay off but for safe methods", () => {
+test("never replays a POST, PUT, PATCH or DELETE: every frontend disables replay except for safe methods", () => {
   for (const service of ["frontend", "api", "rl-service"]) {
     const lines = section(`frontend ${service}\n`).split("\n");
     expect(lines).toContain("  acl safe_method method GET HEAD OPTIONS");
@@ -24,13 +24,13 @@ test("never replays a POST, PUT, PATCH or DELETE: every frontend switches replay
   }
 });
 
-test("holds what Consul said while Consul is away", () => {
+test("keeps Consul's last DNS response while Consul is down", () => {
   expect(section("resolvers consul")).toMatch(
     /hold valid 1s[\s\S]*hold obsolete 0s[\s\S]*hold timeout 24h[\s\S]*hold refused 24h[\s\S]*hold other 24h/,
   );
 });
 
-test("balances over the allocations' SRV records, and can go back to legacy", () => {
+test("balances over the allocations' SRV records, and can switch back to legacy", () => {
   expect(section("backend api_nomad")).toContain("server-template api 1-6 _gvfx-api-alloc._tcp.service.consul");
   expect(section("backend api_legacy")).toContain("server legacy 100.64.0.31:8787 no-check");
 });

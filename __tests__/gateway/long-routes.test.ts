@@ -35,7 +35,7 @@ test.each([
   ).toBe(long);
 });
 
-test("each call is decided once, and none is one that may be repeated", () => {
+test("each route is classified once, and none uses a retryable method", () => {
   for (const writes of Object.values(WRITES)) {
     const calls = writes.map(({ method, path }) => `${method} ${path}`);
     expect(calls).toEqual([...new Set(calls)]);

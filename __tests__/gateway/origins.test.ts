@@ -37,4 +37,6 @@ test.each([
   "https://a.test/gold",
   "http://a b",
   "http://a:99999",
-])("%s is no origin", (origin) => expect(gatewaySchema.safeParse({ allowedOrigins: [origin] }).success).toBe(false));
+])("%s is not an origin", (origin) =>
+  expect(gatewaySchema.safeParse({ allowedOrigins: [origin] }).success).toBe(false),
+);

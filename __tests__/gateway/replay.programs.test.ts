@@ -60,7 +60,7 @@ describeWithHaproxy("the real HAProxy", () => {
   const arrived = (method: string, way: WayToBreak) =>
     backends.flatMap((b) => b.received).filter((line) => line === `${method} /${way}`).length;
 
-  test.each(WAYS_TO_BREAK)("a backend that breaks (%s) gets what changes something exactly once", async (way) => {
+  test.each(WAYS_TO_BREAK)("a failing backend (%s) receives a write exactly once", async (way) => {
     await Promise.all([...CHANGING, "GET"].map((method) => call(`${gateway.api}/${way}`, method).catch(() => 0)));
     expect(Object.fromEntries(CHANGING.map((method) => [method, arrived(method, way)]))).toEqual({
       POST: 1,
@@ -71,7 +71,7 @@ describeWithHaproxy("the real HAProxy", () => {
     expect(arrived("GET", way)).toBeGreaterThanOrEqual(1);
   });
 
-  test("reading is tried elsewhere when an answer does not come", async () => {
+  test("a read is retried on another replica when no response arrives", async () => {
     await call(`${gateway.api}/close`, "GET").catch(() => 0);
     expect(arrived("GET", "close")).toBe(4);
   });
@@ -81,13 +81,13 @@ describeWithHaproxy("the real HAProxy", () => {
     expect(arrived("POST", "close")).toBeGreaterThan(1);
   });
 
-  test("a long call is waited for by its own timeout, an ordinary one is not", async () => {
+  test("a long route gets its own timeout, and an ordinary one does not", async () => {
     await expect(
       Promise.all([call(`${gateway.api}/ops/trading/reconcile`, "POST"), call(`${gateway.api}/wait/800`, "POST")]),
     ).resolves.toEqual([200, 504]);
   });
 
-  test("a call in flight is a connection to the backend, and after its answer none is left, though the caller keeps its own", async () => {
+  test("a backend connection lasts only while a call is in flight, even if the caller keeps its own open", async () => {
     const open = () => backends.reduce((sum, b) => sum + b.connections.size, 0);
     await until(() => open() === 0, "no connection of an earlier call");
     const inFlight = call(`${gateway.api}/wait/200`, "POST", true);

@@ -119,7 +119,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect(await answers([...PAGES, ...OTHERS])).toEqual(all([...PAGES, ...OTHERS], 200));
   });
 
-  test("HAProxy acts on a changed file within the bound, each time; a lost attempt is made good; a value that is no word is refused", async () => {
+  test("HAProxy applies every file change within the bound, a failed attempt is retried, and a malformed value is refused", async () => {
     const gateway = gateways.switched;
     const took: number[] = [];
     for (const [traffic, backend] of [
@@ -154,7 +154,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect(gateway.log).toMatch(/traffic is now nomad[\s\S]*traffic is now legacy[\s\S]*traffic is now nomad/);
   });
 
-  test("a read goes to the side that it names, before users are sent there; planted: no write does, nor a read of an unknown side", async () => {
+  test("a read can select its side before the traffic switch; planted: a write cannot, nor can a read select an unknown side", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
@@ -193,7 +193,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     ]).toEqual(Array(5).fill("legacy"));
   });
 
-  test("SIGUSR1 drains: no new call is taken, the one in flight ends, then the process does", async () => {
+  test("SIGUSR1 drains: no new call is accepted, the one in flight finishes, and then the process exits", async () => {
     const gateway = gateways.drained;
     const inFlight = fetch(`${gateway.api}/wait/600`, { method: "POST", headers: { connection: "close" } }).then((r) =>
       r.text(),
@@ -206,7 +206,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     await expect(gateway.ended).resolves.toBe(0);
   });
 
-  test("while its admin socket stays away HAProxy may hold an old switch: it is ended, so its restart reads the file", async () => {
+  test("HAProxy is stopped if its admin socket stays unreachable, so that its restart reads the current switches", async () => {
     await expect(gateways.deaf.ended).resolves.not.toBe(0);
     expect(gateways.deaf.log).toContain("has not responded on its admin socket");
   });

@@ -222,14 +222,14 @@ test("every rule has the planted defects that it names", () => {
   }
 });
 
-test("an override of the pairs is let pass when the environment says so", () => {
+test("an override of the pairs passes when the environment allows it", () => {
   const items = { ...marketVariableItems(environment), BINGX_MARKET_DATA_PAIRS: "BTC-USDT" };
   expect(
     synth((stack) => void new Variable(stack, "market", { path: MARKET_VARIABLE, items }), { pairsOverridden: true }),
   ).toContain("BTC-USDT");
 });
 
-test("without protect nothing need carry prevent_destroy, and a node's own key never", () => {
+test("prevent_destroy is not required without protect, and never on a node's own key", () => {
   expect(
     synth(
       (stack) =>
@@ -240,7 +240,7 @@ test("without protect nothing need carry prevent_destroy, and a node's own key n
   expect(synth(bare("tls_private_key", ["pki", "server-1-key"]))).toContain("tls_private_key");
 });
 
-test("each row of the table of what is protected is found in production's stacks", () => {
+test("each row of the table of protected resources matches one in production's stacks", () => {
   const app = new App({ stackTraces: false });
   declareStacks(app, environment, pinned);
   const found = app.node
@@ -254,7 +254,7 @@ function jobId(node: IConstruct): string | undefined {
   return node instanceof Job ? (JSON.parse(unescapeTemplates(node.jobspecInput!)) as { ID: string }).ID : undefined;
 }
 
-describe("a fifth stack that asks for no guardrails", () => {
+describe("a fifth stack that does not add the guardrails", () => {
   const breach = (app: App): void => {
     const stack = new TerraformStack(app, "fifth");
     new NomadProvider(stack, "nomad", { address: "https://100.64.0.11:4646" });
@@ -282,7 +282,7 @@ describe("a fifth stack that asks for no guardrails", () => {
   });
 });
 
-test("what another Aspect changes is seen", () => {
+test("changes made by another Aspect are checked", () => {
   const loosen = (stack: TerraformStack): void => {
     const job = new NomadJob(stack, "worker", { job: worker(), preventDestroy: true }).resource;
     Aspects.of(stack).add({ visit: (node) => void (node === job && job.addOverride("detach", true)) });

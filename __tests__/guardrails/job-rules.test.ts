@@ -4,11 +4,11 @@ import { BATCH, DEFECTS, lease, planted, rendered, type Edits } from "./defects"
 
 const TASK = "TaskGroups.0.Tasks.0";
 
-test.each(JOB_KEYS)("%s keeps every rule", (key) => {
+test.each(JOB_KEYS)("%s passes every rule", (key) => {
   expect(jobViolations(rendered(key))).toEqual([]);
 });
 
-test("a nightly batch job keeps every rule without services, update and reschedule policies", () => {
+test("a nightly batch job passes every rule without services, update and reschedule policies", () => {
   expect(jobViolations({ ...planted("rlService", BATCH), ID: "gvfx-backup" })).toEqual(
     // The renamed job still reads the rl-service's variables, which are not its own.
     jobViolations({ ...rendered("rlService"), ID: "gvfx-backup" }),
@@ -21,7 +21,7 @@ test.each(DEFECTS)("%s finds %s", (rule, _defect, key, edits) => {
   expect(found.filter((message) => message.startsWith(`[${rule}]`)).length).toBeGreaterThan(0);
 });
 
-test("a defect in the lease has one message: what it is planted in has none", () => {
+test("a defect in the lease yields one message, and the unmodified job yields none", () => {
   expect(jobViolations(planted("worker", lease({})))).toEqual([]);
   for (const [rule, defect, key, edits] of DEFECTS) {
     if (rule === "leased-worker")
@@ -77,7 +77,7 @@ test.each<[string, string, Edits]>([
     "postgres",
     { "TaskGroups.0.Disconnect": { Replace: false, Reconcile: "keep_original", LostAfter: 1 } },
   ],
-])("%s is let pass", (_what, key, edits) => {
+])("%s is allowed", (_what, key, edits) => {
   expect(jobViolations(planted(key as (typeof JOB_KEYS)[number], edits))).toEqual([]);
 });
 
@@ -85,7 +85,7 @@ test.each<[string, unknown]>([
   ["null for a list", null],
   ["a text for a list", "gvfx"],
   ["a list of nothing", [null]],
-])("a job that no rule can read is a breach, not a crash: %s", (_what, value) => {
+])("an unparsable job is a violation, not a crash: %s", (_what, value) => {
   for (const path of [
     "TaskGroups",
     "TaskGroups.0.Tasks",
@@ -100,7 +100,7 @@ test.each<[string, unknown]>([
   }
 });
 
-test("nothing but a name and one group with one task: every part that is missing has a message", () => {
+test("a job with only a name, a group and a task gets a message for every missing part", () => {
   const found = jobViolations({ ID: "gvfx-worker", TaskGroups: [{ Name: "worker", Tasks: [{ Name: "worker" }] }] });
   expect(found).toContainEqual(expect.stringMatching(/^\[single-worker\] gvfx-worker: group worker: .*update/));
   expect(new Set(found.map((message) => /^\[([\w-]+)\]/.exec(message)?.[1]))).toEqual(

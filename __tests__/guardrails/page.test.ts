@@ -4,7 +4,7 @@ import { guardrailsPage } from "../../scripts/build/docs/guardrails";
 
 const root = join(__dirname, "..", "..");
 
-test("each file that the page names is there", () => {
+test("each file that the page names exists", () => {
   const named = [...new Set(guardrailsPage().match(/[\w@.-]+(?:\/[\w@.-]+)*\.(?:ts|json|md)\b/g))];
   expect(named).toEqual(
     expect.arrayContaining([

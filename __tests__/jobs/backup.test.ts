@@ -54,7 +54,7 @@ describe("the job", () => {
     },
   );
 
-  test("database and collect run beside restic, and what they copied goes after it, however it went", () => {
+  test("database and collect run beside restic, and their copies are removed afterwards, whatever the outcome", () => {
     expect(Object.fromEntries(group.Tasks.map(({ Name, Lifecycle }) => [Name, Lifecycle?.Hook ?? "main"]))).toEqual({
       database: "poststart",
       collect: "poststart",
@@ -68,7 +68,7 @@ describe("the job", () => {
       expect(RESTIC_SCRIPT).toContain(`"${path.replace(RUN_FOLDER, "$data")}"`);
   });
 
-  test("what follows the storing is over before the next run is due, and every step leaves the node its reserve", () => {
+  test("the work after storing ends before the next run is due, and every step keeps the node's disk reserve", () => {
     expect(task("restic").Env).toMatchObject({
       RUN_SECONDS: "540",
       RESERVE_MIB: "2048",
@@ -85,7 +85,7 @@ describe("the job", () => {
     expect([...settings().buckets].sort()).toEqual(Object.values(CONVEX_BUCKETS).sort());
   });
 
-  test("each task reads its own secrets alone, and the key is a file that only root reads", () => {
+  test("each task reads only its own secrets, and the key is a file that only root reads", () => {
     const reads = (name: string) =>
       [
         ...(task(name).Templates ?? [])
@@ -133,11 +133,11 @@ test.each<[string, string | RegExp]>([
 test.each([
   ["database", "bash", DATABASE_SCRIPT],
   ["restic", "sh", RESTIC_SCRIPT],
-])("%s is sound shell", (_name, shell, text) => {
+])("%s is valid shell", (_name, shell, text) => {
   expect(spawnSync(shell, ["-n"], { input: text, encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });
 });
 
-describe("what the environment decides", () => {
+describe("settings from the environment", () => {
   const other = (backup: object) =>
     renderJob(
       backupJob(
@@ -159,7 +159,7 @@ describe("what the environment decides", () => {
     });
   });
 
-  test("a token of Vault is given to the one task that asks Vault for its snapshot, and only where that is permitted", () => {
+  test("only the task that takes Vault's snapshot gets a Vault token, and only if the environment permits it", () => {
     expect(group.Tasks.filter(({ Vault }) => Vault?.Env).map(({ Name }) => Name)).toEqual([]);
     const tasks = other({
       clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, authority: { pem: authority } } },

@@ -7,7 +7,7 @@ import { everything, pinned } from "./worked-example";
 const live = renderJob(binanceJob(everything, pinned));
 const backfill = renderJob(binanceBackfillJob(everything, pinned));
 
-test("a backfill is one group a kind of data, which the app's script knows by its number", () => {
+test("a backfill has one group per kind of data, which the app's script identifies by number", () => {
   expect(backfill.TaskGroups.map(({ Name, Count }) => [Name, Count])).toEqual(
     BINANCE_BACKFILLS.map((kind) => [kind, 1]),
   );

@@ -63,7 +63,7 @@ describe("replicated services", () => {
 });
 
 describe("the worker", () => {
-  test("is one: count, scaling, no canary, no spread, a stated disconnect policy", () => {
+  test("is a singleton: count, scaling, no canary, no spread, an explicit disconnect policy", () => {
     const [group] = rendered("worker").TaskGroups;
     expect(group).toMatchObject({
       Count: 1,
@@ -74,7 +74,7 @@ describe("the worker", () => {
     expect(group.Spreads).toBeUndefined();
   });
 
-  test("a second copy cannot be written", () => {
+  test("a second replica cannot be declared", () => {
     const singleton = JOB_BUILDERS.worker(environment, pinned).group as SingletonGroup;
     // @ts-expect-error a singleton group has no count
     const two: SingletonGroup = { ...singleton, count: 2 };
@@ -142,7 +142,7 @@ describe("the data plane", () => {
     expect(JSON.stringify(convex.Env)).not.toMatch(/SECRET|PASSWORD/);
   });
 
-  test("all five buckets are made by a task after start", () => {
+  test("a poststart task creates all five buckets", () => {
     expect(task("objectstore", 1).Lifecycle).toEqual({ Hook: "poststart", Sidecar: false });
     for (const bucket of Object.values(CONVEX_BUCKETS))
       expect(template("objectstore", "local/buckets.sh", 1)).toContain(bucket);
@@ -162,7 +162,7 @@ describe("the data plane", () => {
         encoding: "utf8",
       });
 
-    test("is refused, with what to do", () => {
+    test("is refused, with the fix", () => {
       const result = start(join(folder, "empty"), "no");
       expect(result.status).toBe(78);
       expect(result.stderr).toMatch(
@@ -170,18 +170,18 @@ describe("the data plane", () => {
       );
     });
 
-    test("is initialized on the first boot only by saying so", () => {
+    test("is initialized only on an explicitly permitted first boot", () => {
       expect(start(join(folder, "empty"), "yes").stdout).toBe("reached\n");
     });
 
-    test("is no matter once there is data", () => {
+    test("check passes once there is data", () => {
       mkdirSync(join(folder, "full"));
       writeFileSync(join(folder, "full", "PG_VERSION"), "17\n");
       expect(start(join(folder, "full"), "no").stdout).toBe("reached\n");
     });
   });
 
-  test("the scripts are sound shell", () => {
+  test("the scripts are valid shell", () => {
     for (const [key, destination, index] of [
       ["postgres", "local/start.sh", 0],
       ["postgres", "local/roles.sh", 1],
@@ -220,7 +220,7 @@ describe("environment of the app", () => {
     );
   });
 
-  test("a changed catalog changes the jobs that read it, and what measures the feeds, and no other", () => {
+  test("a changed catalog changes only the jobs that read it or measure the feeds", () => {
     const other = parseEnvironment("other", {
       ...production,
       markets: { ...production.markets, crypto: ["BTC-USDT"] },
@@ -234,7 +234,7 @@ describe("environment of the app", () => {
   });
 });
 
-test("property: for any replicas and resources, only the replicated jobs have more than one copy", () => {
+test("property: for any replicas and resources, only the replicated jobs have a count above one", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: 4000 }), (replicas, cpuMhz) => {
       const other = parseEnvironment("other", {
@@ -259,7 +259,7 @@ test("property: for any replicas and resources, only the replicated jobs have mo
   );
 });
 
-test("durations are integer nanoseconds: Nomad drops what it cannot read without a word", () => {
+test("durations are integer nanoseconds: Nomad silently drops values that it cannot parse", () => {
   const durations =
     /"(Interval|Timeout|Delay|MaxDelay|KillTimeout|ShutdownDelay|MinHealthyTime|HealthyDeadline|ProgressDeadline)": ?("[^"]*"|[\d.]+)/g;
   for (const key of JOB_KEYS)

@@ -32,14 +32,14 @@ test("every image that any job runs is pulled, each once", () => {
   expect(new Set(imagesOf(job)).size).toBe(IMAGE_ROLES.length);
 });
 
-test("planted: an image that is left out is found", () => {
+test("planted: detects an omitted image", () => {
   const without = { ...job, TaskGroups: job.TaskGroups.filter(({ Name }) => Name !== "rl-service") };
   expect(notPulled(without)).toEqual([
     expect.stringMatching(/^registry\.example\.com\/tv-goldviewfx-rl-service@sha256:/),
   ]);
 });
 
-test("planted: pinned by other digests than those that jobs run is found for every image", () => {
+test("planted: detects every image whose digest differs from the one that jobs run", () => {
   const older = Object.fromEntries(
     IMAGE_ROLES.map((role) => [role, { digest: `sha256:${"f".repeat(64)}`, source: null }]),
   ) as unknown as ImageLock;
@@ -56,7 +56,7 @@ test("runs on every app node and never on the witness, with the data on either s
   }
 });
 
-test("one image that cannot be pulled ends no other's pull: each is a group of its own", () => {
+test("a failed pull does not stop the others: each image has its own group", () => {
   expect(job.TaskGroups).toHaveLength(IMAGE_ROLES.length);
   expect(job.TaskGroups.map(({ Name }) => Name)).toEqual(expect.arrayContaining(["backend", "rl-service"]));
   for (const group of job.TaskGroups) expect(group.Tasks.map(({ Name }) => Name)).toEqual([group.Name]);
@@ -86,7 +86,7 @@ test("no run outlasts what a pull and its retries may take, so the next one star
   }
 });
 
-test("starts no program of an image, holds no secret and keeps little of the node", () => {
+test("starts no program of an image, holds no secret and reserves few resources", () => {
   for (const {
     Tasks: [task],
     Services,
@@ -102,7 +102,7 @@ test("starts no program of an image, holds no secret and keeps little of the nod
   }
 });
 
-test("has none of the policies that Nomad refuses in such a job, and keeps every rule", () => {
+test("has none of the policies that Nomad refuses in such a job, and passes every guardrail", () => {
   for (const group of job.TaskGroups)
     for (const field of [
       "Count",
@@ -118,7 +118,7 @@ test("has none of the policies that Nomad refuses in such a job, and keeps every
   expect(jobViolations(job)).toEqual([]);
 });
 
-test("cannot be given a volume, a service or a number of copies", () => {
+test("cannot be given a volume, a service or a count", () => {
   const group = imagesJob(environment, pinned).group as SysbatchGroup;
   // @ts-expect-error a host volume is on one node only
   const volume: SysbatchGroup = { ...group, volume: { name: "data", source: "gvfx-postgres" } };

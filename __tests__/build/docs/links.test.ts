@@ -25,7 +25,7 @@ const anchor = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, "")
     .replaceAll(" ", "-");
 
-test("every relative link leads somewhere, to its heading too", () => {
+test("every relative link resolves, including its anchor", () => {
   const broken = pages.flatMap((page) =>
     [...read(page).matchAll(/\]\((?!https?:|mailto:)([^)\s]+)\)/g)].flatMap(([, target]) => {
       const [path, heading] = target.split("#");
@@ -51,7 +51,7 @@ test("every page is linked from another one", () => {
   expect(pages.filter((page) => page.startsWith("docs/") && !known(page))).toEqual([]);
 });
 
-test("a message names pages and headings that are there", () => {
+test("messages refer only to existing pages and headings", () => {
   const sources = files.filter((file) =>
     /^(scripts|constructs|runtime|contracts|environments)\/.*\.(ts|mjs)$/.test(file),
   );

@@ -13,7 +13,7 @@ const root = join(__dirname, "..", "..", "..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 const { foundation } = synthesizeStacks(environment);
 
-test("generated pages are what the code makes, and one that is not is named", async () => {
+test("generated pages are up to date, and a stale one is reported", async () => {
   const pages = await renderDocs(createProgram(() => environment));
   for (const { file, text } of pages) expect(read(file)).toBe(text);
   const complaints: string[] = [];
@@ -34,7 +34,7 @@ test("each address that docs/reference/foundation.md names is in the synthesized
   expect(named.filter((address) => !all.has(address))).toEqual([]);
 });
 
-test("each thing has an address, and each address belongs to a thing", () => {
+test("each row of the foundation table has a resource address, and each address has a row", () => {
   const all = addressesOf(foundation);
   for (const row of FOUNDATION_ROWS)
     expect([row.thing, rowAddresses(row, all).length]).toEqual([row.thing, expect.any(Number)]);

@@ -27,7 +27,7 @@ test("each inequality and each promise is a row, measured or not", () => {
   expect(inequalities + promises + margins).not.toContain("undefined");
 });
 
-test("margins and values are each environment's own", () => {
+test("each environment has its own margins and values", () => {
   const slow = parseEnvironment("slow", {
     ...production,
     name: "slow",
@@ -38,7 +38,7 @@ test("margins and values are each environment's own", () => {
   expect(settings).toContain("| lease.lockDelay | 12s | 14s |");
 });
 
-test("every value of the lease's section is a setting, and each is set in a place that is there", () => {
+test("every value of the lease section is a setting, and the place that sets it exists", () => {
   expect(SETTINGS.map(({ name }) => name)).toEqual(
     expect.arrayContaining(Object.keys(environment.lease).map((name) => `lease.${name}`)),
   );
@@ -53,7 +53,7 @@ test("the lab shares the values that the page shows", () => {
   );
 });
 
-test("only what is between the markers is replaced, and a page without them is refused", () => {
+test("only the text between the markers is replaced, and a page without them is refused", () => {
   const page = "before\n<!-- a: made by npm run docs -->\nold\n<!-- end of a -->\nafter\n";
   expect(withTables(page, { a: "new" })).toBe(
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",

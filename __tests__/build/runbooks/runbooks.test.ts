@@ -26,7 +26,7 @@ function unknownPart(words: readonly string[]): string | undefined {
   return undefined;
 }
 
-test("every runbook that an operator may need is there, each with what is normal, where to look and what to do", () => {
+test("every required runbook exists, and describes the normal state, what to check and what to do", () => {
   expect(pages.map(({ file }) => file)).toEqual(
     [
       "data-move",
@@ -60,7 +60,7 @@ test.each(readdirSync(RUNBOOKS))("%s gives symptom, check, action and verificati
   expect(withContent.filter((heading) => required.includes(heading))).toEqual(required);
 });
 
-test("every gvfx command in them is one, with options that it has", () => {
+test("every gvfx command and option in the runbooks exists", () => {
   const typed = pages.flatMap(({ file, text }) =>
     [...text.matchAll(/npm run (?:--silent )?gvfx -- ([a-z][a-z -]*[a-z])/g)].map(([, words]) => ({
       file,
@@ -75,7 +75,7 @@ test("every gvfx command in them is one, with options that it has", () => {
   ).toEqual([]);
 });
 
-test("planted: a command that there is not is found", () => {
+test("planted: detects an unknown command", () => {
   expect([
     unknownPart(["cutover", "rollback"]),
     unknownPart(["cutover", "roll-back", "--date"]),
@@ -83,7 +83,7 @@ test("planted: a command that there is not is found", () => {
   ]).toEqual(["rollback", "--date", undefined]);
 });
 
-test("what they link to is there", () => {
+test("every link target exists", () => {
   const links = pages.flatMap(({ file, text }) =>
     [...text.matchAll(/\]\(([^)#]+)/g)].map(([, path]) => join(dirname(file), path)),
   );

@@ -182,7 +182,7 @@ describe.each(Object.entries(CHANGES))("%s", (name, change) => {
 
   test("as an exit status", () => expect(exitCodeOf(diff)).toBe(name === "nothing" ? 0 : 2));
 
-  test("is red at the top for what would lose something, and for nothing else", () => {
+  test("flags exactly the destructive changes red at the top", () => {
     const dangers = dangersOf(diff);
     expect(dangers).toEqual((change.red ?? []).map((what) => expect.stringContaining(what)));
     const text = diffText(diff);

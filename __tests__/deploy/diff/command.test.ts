@@ -84,16 +84,16 @@ async function diffs(scene: string, ...run: Parameters<typeof gvfxDiff>): Promis
   return asked;
 }
 
-test("without a change: exit status 0, and a line a stack", async () => {
+test("without a change: exit status 0, and one line per stack", async () => {
   expect(await diffs("no change", [])).toEqual(["foundation", "data-plane", "app", "cutover"]);
 });
 
-test("only the stacks that are named are planned, in the order of their dependencies; one that there is not is refused", async () => {
+test("plans only the named stacks, in dependency order, and refuses an unknown one", async () => {
   expect((await gvfxDiff(["app", "data-plane"])).asked).toEqual(["data-plane", "app"]);
   expect(await diffs("no such stack", ["apps"])).toEqual([]);
 });
 
-test("with a change: exit status 2, the comment beside it", async () => {
+test("with a change: exit status 2, and the comment is written too", async () => {
   const comment = join(folder, "comment.md");
   await diffs("a tuned pair", ["app", "--comment", comment, "--revision", "1a2b3c4"], {
     app: change(
@@ -109,7 +109,7 @@ test("with a change: exit status 2, the comment beside it", async () => {
   expect(text).toContain("1a2b3c4");
 });
 
-test("a stack that cannot be planned: exit status 1 with Terraform's error, and the others are told all the same", async () => {
+test("a stack that cannot be planned: exit status 1 with Terraform's error, and the others are still shown", async () => {
   const said = "Refreshing state...\n╷\n│ Error: error from server\n│ \n│   on cdk.tf.json line 7\n╵\n";
   const third = synthesizeStacks({ ...environment, replicas: { ...environment.replicas, api: 3 } });
   await diffs("", [], {
@@ -130,7 +130,7 @@ test("a plan that Terraform refuses, since it would destroy the worker's job, is
   );
 });
 
-test("a broken guardrail: exit status 1, its words, and nothing is planned", async () => {
+test("a violated guardrail: exit status 1 with its message, and nothing is planned", async () => {
   const comment = join(folder, "comment.md");
   const broken = async () => {
     throw new Error("[worker-singleton] gvfx-worker: count is 2\n  set it to 1");
@@ -200,7 +200,7 @@ describe("no secret is shown", () => {
   });
 });
 
-test("what a plan says can neither mention people nor end a list of the comment", async () => {
+test("text from a plan can neither mention users nor end a list in the comment", async () => {
   const comment = join(folder, "comment.md");
   await gvfxDiff(["app", "--comment", comment], {
     app: change(
@@ -215,7 +215,7 @@ test("what a plan says can neither mention people nor end a list of the comment"
   expect(text).toContain("@&#8203;everyone \\# \\<img src=x\\> \\| \\`");
 });
 
-test("a comment that would be too long is cut, and says by how much; what is red stays", async () => {
+test("an overlong comment is truncated, says by how much, and keeps the red items", async () => {
   const comment = join(folder, "comment.md");
   const many = Array.from(
     { length: 2_000 },
@@ -243,7 +243,7 @@ test("a comment that would be too long is cut, and says by how much; what is red
 });
 
 describe("--from reads plans that another program made", () => {
-  test("of a stack with a file; one without has no change", async () => {
+  test("a stack without a file has no change", async () => {
     writeFileSync(
       join(folder, "app.json"),
       JSON.stringify(change("nomad_namespace", "x", ["create"], null, { name: "x" })),
@@ -265,7 +265,7 @@ describe("--from reads plans that another program made", () => {
     expect((await gvfxDiff(["app", "--from", folder])).written).toMatch(/description é .*→/);
   });
 
-  test("an empty folder has no plan, since nothing changes; one that is not there, or holds something else, is refused", async () => {
+  test("an empty folder means no changes; a missing folder, or one with other content, is refused", async () => {
     expect((await gvfxDiff(["--from", folder])).status).toBe(0);
     await diffs("from a folder that is not there", ["--from", join(folder, "plan")]);
     writeFileSync(join(folder, "plan.json"), "{}");
@@ -273,7 +273,7 @@ describe("--from reads plans that another program made", () => {
     await diffs("from a folder without a plan", ["app", "--from", folder]);
   });
 
-  test("what --save keeps is no change that is not there", async () => {
+  test("a plan file from --save is not mistaken for no changes", async () => {
     writeFileSync(join(folder, "app.tfplan"), "PK");
     await diffs("from what --save keeps", ["app", "data-plane", "--from", folder]);
   });
@@ -288,7 +288,7 @@ describe("--from reads plans that another program made", () => {
 });
 
 describe("the plan's file", () => {
-  test("is its user's alone, before Terraform writes into it and after; without changes nothing is shown", async () => {
+  test("is private before and after Terraform writes it; without changes nothing is shown", async () => {
     const file = join(folder, "plans", "app.tfplan");
     const modes: number[] = [];
     const ran: string[] = [];

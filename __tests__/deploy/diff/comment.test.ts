@@ -40,14 +40,14 @@ function outsideFences(text: string): string[] {
   return outside;
 }
 
-test("what fences a text is longer than any fence in it", () => {
+test("a code fence is longer than any fence in its content", () => {
   const problem = "Error: a\n```\n# no heading\n`````text\n@everyone\n``````";
   const text = comment(failed("app", problem));
   expect(text).toContain(`\n\`\`\`\`\`\`\`text\n${problem}\n\`\`\`\`\`\`\`\n`);
   expect(outsideFences(text).join("\n")).not.toMatch(/everyone|heading/);
 });
 
-test("what is red and what failed comes first, something of each; then the rest, as much as fits", () => {
+test("red items and failures come first, with part of each; the rest follows as far as it fits", () => {
   const many = (what: string): string[] => Array.from({ length: 5_000 }, (_, n) => `${what} ${n}`);
   const text = comment(
     planned(
@@ -69,7 +69,7 @@ test("what is red and what failed comes first, something of each; then the rest,
   expect(length(text)).toBeGreaterThan(MOST * 0.95);
 });
 
-test("a text begins no list, heading, link, entity or reference", () => {
+test("text cannot start a list, heading, link, entity or reference", () => {
   expect(comment(planned("app", [{ words: ["- a", "2. b", "===", "&lt;b> [c](d) <!-- e", "gvfx#12 @f"] }]))).toContain(
     [
       "  - \\- a",
@@ -117,7 +117,7 @@ const outcome = fc.oneof(
     .map((changes) => planned("data-plane", changes)),
 );
 
-test("every diff gives a whole comment within GitHub's limit", () => {
+test("every diff gives a well-formed comment within GitHub's limit", () => {
   fc.assert(
     fc.property(fc.array(outcome, { maxLength: 4 }), fc.option(nasty, { nil: undefined }), (stacks, broken) => {
       const diff: Diff = { environment: "test", stacks, guardrails: broken === undefined ? { held: 1 } : { broken } };

@@ -33,7 +33,7 @@ test.each(Object.entries(PLANS))("%s, as Terraform plans it", async (name, { sta
   expect(diff.text).not.toMatch(/hunter|the-id-may-be-its-value/);
 });
 
-test("each is told in words", () =>
+test("describes each plan", () =>
   expectTold(
     "what Terraform plans",
     Object.keys(PLANS).map((name) => [name, planOf(name)]),
@@ -96,7 +96,7 @@ const CHANGES: Plans = [
 ];
 
 test.each(CHANGES)("%s", async (_what, plan) => expect((await told(plan)).status).toBe(2));
-test("each of these is told in words", () => expectTold("what providers plan", CHANGES));
+test("describes each of these changes", () => expectTold("what providers plan", CHANGES));
 
 const NO_PLANS: Plans = [
   ["a state", { format_version: "1.0", values: {} }],
@@ -108,10 +108,10 @@ const NO_PLANS: Plans = [
   ],
 ];
 
-test.each(NO_PLANS)("%s is no plan, and not one without a change", async (_what, plan) =>
+test.each(NO_PLANS)("%s is refused, not treated as a plan without changes", async (_what, plan) =>
   expect((await told(plan)).status).toBe(1),
 );
-test("what to give instead is said", () => expectTold("what is no plan", NO_PLANS));
+test("says what input to give instead", () => expectTold("what is no plan", NO_PLANS));
 
 describe("in a job, no secret is shown", () => {
   interface Spec {
@@ -165,10 +165,10 @@ describe("in a job, no secret is shown", () => {
     expect(diff.text).not.toContain("hunter");
     expect(diff.status).toBe(2);
   });
-  test("what changes is told all the same", () => expectTold("secrets in a job", JOBS));
+  test("still shows what changes", () => expectTold("secrets in a job", JOBS));
 });
 
-test("a member of a set, by which a resource is replaced, is named where it is no secret alone", async () => {
+test("a set member that forces a replacement is named only if it is not secret", async () => {
   const replacedBy = (path: readonly unknown[], after_sensitive: object) =>
     told(
       planWith(
@@ -185,7 +185,7 @@ test("a member of a set, by which a resource is replaced, is named where it is n
   expect((await replacedBy(["keys", { id: 1 }, "size"], {})).text).toMatch(/ keys\.size /);
 });
 
-test("of two long values that begin alike it is told where they differ; characters are whole, and what cannot be seen is named", async () => {
+test("shows where two long values with a common prefix differ, splits no character, and names invisible ones", async () => {
   const values = (before: string, after: string) =>
     told(planWith(change("x", ["update"], { value: before }, { value: after })));
   expect((await values(`${"🔴".repeat(100)}old`, `${"🔴".repeat(100)}new`)).text).toContain(

@@ -234,7 +234,7 @@ test("it resumes although an earlier attempt registered Convex before Postgres e
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
-describe("data-plane by its name", () => {
+describe("deploying data-plane by name", () => {
   const change = { actions: ["create"], before: null, after: {} };
   const job = { address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", name: "gvfx-postgres", change };
   const deployNamed = (answer: string) =>

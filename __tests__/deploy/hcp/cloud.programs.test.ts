@@ -56,7 +56,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     await double.close();
   });
 
-  test("a state that was in a file is asked for before anything is made again, and moved", async () => {
+  test("a former local state must be moved before anything is recreated", async () => {
     await start();
     const local: Environment = { ...env, backend: { kind: "local", folder: "states" } };
     synthesize(local, "one");
@@ -104,7 +104,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
   });
 
   // Terraform polls a run's status every few seconds.
-  test("an agent plans and deploys; behind a run that waits to be confirmed that is said, and it goes on when that one is discarded", async () => {
+  test("an agent plans and deploys; a run queued behind an unconfirmed one is reported, and continues once that is discarded", async () => {
     await start(true);
     synthesize(env, "one");
     const terraform = new Terraform(env);

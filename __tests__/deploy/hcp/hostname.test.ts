@@ -28,7 +28,7 @@ test.each([
   expect(problemOf(hostname)).toMatch(new RegExp(`\\n +Fix: hostname: "${instead}"$`)),
 );
 
-test("dots and dashes of a host in its token's variable", () => {
+test("encodes a host's dots and dashes in its token variable", () => {
   expect(hostTokenVariable("tfe.my-org.example.com")).toBe("TF_TOKEN_tfe_my__org_example_com");
   const given = (variables: Record<string, string>) => terraformToken("a.b", variables);
   expect([

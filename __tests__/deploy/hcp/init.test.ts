@@ -114,7 +114,7 @@ test("states are shared in the direction of the dependencies; applies lead up to
   ]);
 });
 
-test("who may read a state is who does so in the synthesized stacks", () => {
+test("state readers match the remote states in the synthesized stacks", () => {
   const stacks = synthesizeStacks(environment);
   for (const { name, readers } of wantedWorkspaces(environment, backend)) {
     const found = STACK_IDS.filter((stack) =>
@@ -126,7 +126,7 @@ test("who may read a state is who does so in the synthesized stacks", () => {
   }
 });
 
-test("again: nothing is changed", async () => {
+test("a second run changes nothing", async () => {
   await init();
   const before = double.changes.length;
   await inits("again");
@@ -140,7 +140,7 @@ test("--plan says what would be done, and does nothing", async () => {
   expect((await init([...ARGS, "--plan"])).status).toBe(0);
 });
 
-test("broken off anywhere, the same command goes on to the same end", async () => {
+test("after an interruption at any point, the same command resumes to the same result", async () => {
   await init();
   const whole = double.changes.length;
   for (let failsAt = 1; failsAt <= whole; failsAt++) {
@@ -154,7 +154,7 @@ test("broken off anywhere, the same command goes on to the same end", async () =
   }
 });
 
-test("forbidden settings made by hand are set back: auto-apply, a trigger of cutover, a state that every workspace reads", async () => {
+test("reverts forbidden manual settings: auto-apply, a run trigger for cutover, global state sharing", async () => {
   await init();
   const cutover = workspace("cutover");
   cutover.attributes["auto-apply"] = true;
@@ -170,14 +170,14 @@ test("forbidden settings made by hand are set back: auto-apply, a trigger of cut
   ]).toEqual([false, [], [], false]);
 });
 
-test("a variable that is there is left as it is; one that nobody has given is named with where it is taken from", async () => {
+test("keeps an existing variable, and names a missing one with its source", async () => {
   await inits("", ARGS, { ...CREDENTIALS, HCP_APP_NOMAD_TOKEN: undefined });
   workspace("app").variables.push({ key: "NOMAD_TOKEN", value: "given by hand", sensitive: true });
   expect((await init()).status).toBe(0);
   expect(workspace("app").variables).toEqual([{ key: "NOMAD_TOKEN", value: "given by hand", sensitive: true }]);
 });
 
-test("a variable set for all workspaces, the project or one workspace gives the variables that it lacks; Terraform's own do not count", async () => {
+test("a global, project or workspace variable set supplies missing variables; Terraform variables do not count", async () => {
   await init();
   for (const each of organization.workspaces) each.variables = [];
   const variable = (key: string, category: "env" | "terraform" = "env") => ({
@@ -202,7 +202,7 @@ test("a variable set for all workspaces, the project or one workspace gives the 
   expect(organization.workspaces.flatMap(({ variables }) => variables)).toEqual([]);
 });
 
-test("a state that the whole project may read is shared already; one that nobody is to read is taken back", async () => {
+test("a state that the whole project may read counts as shared; unwanted sharing is revoked", async () => {
   await init();
   for (const stack of ["foundation", "app"]) workspace(stack).attributes["project-remote-state"] = true;
   workspace("foundation").readers = [];
@@ -213,7 +213,7 @@ test("a state that the whole project may read is shared already; one that nobody
   ]);
 });
 
-test("what HCP Terraform refuses is said in its own words, without a value", async () => {
+test("a refusal shows HCP Terraform's own message, without any value", async () => {
   const client = new HcpClient(double.address, "example-org", double.token);
   await init();
   await expect(

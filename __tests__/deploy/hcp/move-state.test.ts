@@ -79,7 +79,7 @@ async function move(args: readonly string[] = []): Promise<Said> {
 const moves = async (scene: string, args: readonly string[] = []): Promise<void> =>
   expectTranscript("hcp move-state", args, await move(args), [], scene);
 
-test("each state goes to its workspace as it is, and the old files are named for destruction", async () => {
+test("each state is uploaded unchanged, and the old files are listed for deletion", async () => {
   keep("foundation");
   keep("app", state({ lineage: "of-app" }));
   writeFileSync(join(STATES, "app.tfstate.backup"), state());
@@ -95,7 +95,7 @@ test("each state goes to its workspace as it is, and the old files are named for
   await moves("moved already");
 });
 
-test("broken off at any request, the same command goes on", async () => {
+test("after an interruption at any request, the same command resumes", async () => {
   for (const at of [1, 2, 3]) {
     keep("app", state({ serial: at, outputs: {}, resources: [{ at }] }));
     double.changes.length = 0;
@@ -111,7 +111,7 @@ test("broken off at any request, the same command goes on", async () => {
   }
 });
 
-test("killed while it holds the lock, it takes that for its own", async () => {
+test("after being killed while holding the lock, it recognizes the lock as its own", async () => {
   keep("app");
   double.organization.workspace("gvfx-app")!.attributes.locked = true;
   await move();
@@ -131,7 +131,7 @@ test("another user's lock is left alone", async () => {
 test.each([
   ["moved by Terraform's own migration", { lineage: "another", serial: 1 }],
   ["deployed from since", { serial: 9, resources: [] }],
-])("a workspace whose state was %s is left alone, and the file is an old one", async (scene, changes) => {
+])("a workspace whose state was %s is left alone, and the file is marked as moved", async (scene, changes) => {
   await has("app", state(changes));
   keep("app");
   await moves(scene);
@@ -144,7 +144,7 @@ test.each([
   ["no workspace", () => keep("cutover")],
   ["a deploy under way", () => writeFileSync(join(STATES, ".app.tfstate.lock.info"), "{}")],
   ["half a file", () => keep("app", state().slice(0, 99))],
-])("with %s nothing is moved, of no stack", async (scene, arrange) => {
+])("with %s no stack's state is moved", async (scene, arrange) => {
   keep("foundation");
   keep("app");
   await arrange();
@@ -153,7 +153,7 @@ test.each([
   expect([double.changes, existsSync(join(STATES, "foundation.tfstate"))]).toEqual([[], true]);
 });
 
-test("former states are found where Terraform remembers them, and where it is told", async () => {
+test("finds former states where Terraform recorded them, and at a given path", async () => {
   keep("app", state(), "of-old");
   expect(() => requireExistingState(env)).not.toThrow();
   const initialized = join("cdktf.out", "stacks", "app", ".terraform");
@@ -171,7 +171,7 @@ test("former states are found where Terraform remembers them, and where it is to
   expect(readFileSync(join("of-old", "app.tfstate.moved"), "utf8")).toBe(state());
 });
 
-test("what was destroyed, and environments with files, are no former states", () => {
+test("destroyed stacks, and environments with a local backend, have no former states", () => {
   keep("app", state({ resources: [], outputs: {} }));
   expect(() => requireExistingState(env)).not.toThrow();
   keep("app");

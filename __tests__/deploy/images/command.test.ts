@@ -122,7 +122,7 @@ const pushes = async (scene: string, args: readonly string[] = ["--source", "/ap
 
 const built = () => images(["build", "--source", "/app"]);
 
-test("built, pushed and pinned: the three images under the commit, each digest in the lock file as the registry has it", async () => {
+test("builds and pushes the three images under the commit's tag, and pins the registry's digests", async () => {
   const args = ["--source", "/app"];
   expectSaid("build", args, await built());
   expectSaid("push", args, await images(["push", ...args]));
@@ -135,7 +135,7 @@ test("built, pushed and pinned: the three images under the commit, each digest i
   expect(sent()).toBe(3);
 });
 
-test("the build gets the environment's pairs, and only what is asked for", async () => {
+test("the build gets the environment's pairs, and builds only the requested images", async () => {
   let given: readonly string[] = [];
   const args = ["--source", "/app", "--only", "frontend", "--build-arg", "NODE_IMAGE=node:22"];
   const said = await images(["build", ...args], { build: async (of) => void (given = of) });
@@ -158,14 +158,14 @@ test("the build gets the environment's pairs, and only what is asked for", async
   ]);
 });
 
-test("a tag that is another image in the registry is never moved, and nothing is pinned", async () => {
+test("a tag that names another image in the registry is never moved, and nothing is pinned", async () => {
   await built();
   world.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5));
   await pushes("another image there");
   expect(() => lock()).toThrow(/ENOENT/);
 });
 
-test("a push that breaks is tried again after a while; one that is refused is not", async () => {
+test("an interrupted push is retried after a delay; a refused one is not", async () => {
   await built();
   world.broken.push("unexpected EOF", "received unexpected HTTP status: 502");
   await images(["push", "--source", "/app", "--only", "backend"]);
@@ -178,16 +178,16 @@ test("a push that breaks is tried again after a while; one that is refused is no
   expect(world.pauses).toHaveLength(5);
 });
 
-test("when the registry then has another image than was pushed, nothing is pinned", async () => {
+test("nothing is pinned when the registry's image differs from the pushed one", async () => {
   await built();
   world.keeps = digestOf(9);
   await pushes("another image afterwards", ["--source", "/app", "--only", "backend"]);
   expect(() => lock()).toThrow(/ENOENT/);
 });
 
-test("what was not built is not pushed", () => pushes("not built"));
+test("an image that was not built is not pushed", () => pushes("not built"));
 
-test("resolve pins what tags are now, all or none", async () => {
+test("resolve pins the tags' current digests, all or none", async () => {
   world.remote.set("docker.io/library/postgres:17-bookworm", digestOf(1));
   world.remote.set("docker.io/pgsty/silo:RELEASE.1", digestOf(2));
   const args = ["postgres=17-bookworm", "minio=RELEASE.1"];
@@ -233,7 +233,7 @@ describe("mirror", () => {
   };
   const run = (args: readonly string[], env = mirrored) => images(["mirror", ...args], { env });
 
-  test("copies by digest to where the environment says it is, and pins what is there", async () => {
+  test("copies by digest to the environment's repository, and pins the copy", async () => {
     const args = ["--role", "postgres", "--from", from];
     expectSaid("mirror", args, await run(args));
     expect(world.calls).toEqual([
@@ -262,13 +262,13 @@ describe("the tag is the commit", () => {
       command === "rev-parse" ? head : status;
   const now = new Date("2026-03-04T05:06:07Z");
 
-  test("of a clean checkout", () =>
+  test("for a clean checkout", () =>
     expect(revisionTag("/app", { allowDirty: false, now, ask: ask(COMMIT) })).toBe(COMMIT));
-  test("a checkout with changes is refused, and told by the first of them", () =>
+  test("a checkout with changes is refused, and the first change is named", () =>
     expect(() => revisionTag("/app", { allowDirty: false, now, ask: ask(COMMIT, " M a.ts\n?? b.ts") })).toThrow(
       problem("uncommitted", { changes: [" M a.ts", "?? b.ts"] }),
     ));
-  test("unless it is allowed, under a tag of its own", () =>
+  test("an allowed dirty checkout gets a distinct tag", () =>
     expect(revisionTag("/app", { allowDirty: true, now, ask: ask(COMMIT, " M a.ts") })).toBe(
       `${COMMIT}-dirty-20260304050607`,
     ));

@@ -98,7 +98,7 @@ function datesAreSet(all: readonly Instruction[], stage: string): boolean {
 const read = (name: string): string => readFileSync(join(images, name, "Dockerfile"), "utf8");
 
 describe("Dockerfiles of the platform", () => {
-  it("are one for each image", () => {
+  it("exist for each image", () => {
     expect(
       readdirSync(images, { withFileTypes: true })
         .filter((e) => e.isDirectory())
@@ -107,7 +107,7 @@ describe("Dockerfiles of the platform", () => {
     ).toEqual(names);
   });
 
-  it.each(names)("%s keeps the rules", (name) => {
+  it.each(names)("%s follows the rules", (name) => {
     expect(faults(read(name))).toEqual([]);
   });
 
@@ -143,7 +143,7 @@ describe("Dockerfiles of the platform", () => {
       "dependencies ends with the dates of today",
     ],
     ["no revision", "org.opencontainers.image.revision=${REVISION}", "x=y", "no label revision"],
-  ])("the rules find %s", (_what, from, to, fault) => {
+  ])("the rules detect %s", (_what, from, to, fault) => {
     const planted = read("backend").replace(from, to);
     expect(planted).not.toBe(read("backend"));
     expect(faults(planted).join("\n")).toContain(fault);
@@ -182,7 +182,7 @@ describe("images/build.mjs", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it("gives the frontend alone what it inlines: the catalog, and the API's address", () => {
+  it("passes the inlined values only to the frontend: the catalog and the API's address", () => {
     const { stdout, stderr } = run(
       "--source",
       checkout,
@@ -209,7 +209,7 @@ describe("images/build.mjs", () => {
     expect(commands[0]).toContain("REVISION=unknown");
   });
 
-  it("names the commit, and says when the files are not that commit's", () => {
+  it("names the commit, and reports uncommitted changes", () => {
     const git = (...args: string[]) =>
       execFileSync("git", ["-C", checkout, "-c", "user.name=t", "-c", "user.email=t@example.com", ...args], {
         encoding: "utf8",
@@ -223,7 +223,7 @@ describe("images/build.mjs", () => {
     expect(run("--source", checkout, "--tag", "abc", "--only", "backend").stdout).toContain(`"REVISION=${head}-dirty"`);
   });
 
-  it("says everything that is wrong before it builds anything", () => {
+  it("reports all errors before it builds anything", () => {
     const { status, stderr } = run(
       "--source",
       folder,

@@ -63,7 +63,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     return lines.join("\n");
   }
 
-  test("what was built is pushed, pinned by the digest that the registry gives, and found there by it", async () => {
+  test("a built image is pushed, pinned by the registry's digest, and found by that digest", async () => {
     const tag = `one-${NAME}`;
     await images(["build"], tag);
     await images(["push"], tag);
@@ -78,7 +78,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     expect(lock()).toEqual(before);
   }, 120_000);
 
-  test("the same tag of another image is refused, and the registry keeps what it has", async () => {
+  test("another image under the same tag is refused, and the registry keeps the original", async () => {
     const tag = `two-${NAME}`;
     await images(["build"], tag);
     await images(["push"], tag);

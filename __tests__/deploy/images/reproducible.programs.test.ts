@@ -100,7 +100,7 @@ describeUnless(missing(), "the backend's image", () => {
     expect(layers(tags[0]).length).toBeGreaterThan(layers(BUN).length);
   }, 300_000);
 
-  test("runs as nobody who may write to it, and finds its packages", () => {
+  test("runs as a user without write access to its files, and finds its packages", () => {
     const said = docker(
       "run",
       "--rm",
@@ -115,7 +115,7 @@ describeUnless(missing(), "the backend's image", () => {
     expect(said.stdout).not.toContain("writable");
   });
 
-  test("planted: another source is another layer, and that one alone", () => {
+  test("planted: a source change alters exactly one layer", () => {
     const second = join(root, "two");
     writeFileSync(
       join(second, "backend/src/api/server.ts"),

@@ -73,7 +73,7 @@ test("without a terminal, all missing answers are named at once", () => {
   expect(() => interview.requireAnswerable(["nodes", "witness", "legacy"])).toThrow(/--nodes [^]*--legacy /);
 });
 
-test("Tailscale's CLI is found off the PATH, and tells a headscale server and its user", async () => {
+test("Tailscale's CLI is found outside PATH, and reports a headscale server and its user", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-init-"));
   const Self = { HostName: "Mac", DNSName: "mac.gold.test.", OS: "macOS", UserID: 1, TailscaleIPs: ["100.80.0.4"] };
   const status = { BackendState: "Running", Self, Peer: null, User: { 1: { ID: 1, LoginName: "operator" } } };
@@ -97,7 +97,7 @@ test("a Tailscale that is logged out is refused", async () => {
   await expect(readTailnet(async () => '{"BackendState":"NeedsLogin","Self":null}')).rejects.toThrow(/NeedsLogin/);
 });
 
-test("a mirror may redirect, but not for ever", async () => {
+test("follows a mirror's redirects, up to a limit", async () => {
   // A double of a mirror.
   const server = createServer(({ url = "" }, response) => {
     if (url === "/sums")

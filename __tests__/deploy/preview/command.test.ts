@@ -71,7 +71,7 @@ test("--all prints the details; without Vault, neither they nor the page name it
   expect(page).toContain("3 servers on the nodes");
 });
 
-test("a wrong environment prints its errors and writes nothing", async () => {
+test("an invalid environment prints its errors and writes nothing", async () => {
   await expectRefused("no such environment", () => loadEnvironment("nowhere"));
   expect(readdirSync(".")).toEqual([]);
 });

@@ -46,14 +46,14 @@ const missing = async (
     .filter((check) => !check.present)
     .map((check) => check.name);
 
-test("a machine with everything lacks nothing, and is sent to the deploy", async () => {
+test("on a fully equipped machine nothing is missing, and the next command is deploy", async () => {
   const report = await machineReport(environment, ALL, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
   expect(report.checks.find((check) => check.name === "Docker daemon")?.detail).toBe("28.0.1");
   expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
-test("the worked example is to be filled in first, and names each value; nothing is sent to its addresses", async () => {
+test("lists each value of the worked example to fill in first, and contacts none of its addresses", async () => {
   const report = await machineReport(parseEnvironment("production", production), ALL, programs(COMPLETE));
   expect(report.next.command).toBe("npm run gvfx -- init");
   expect(report.toFillIn.map(({ path }) => path)).toEqual(
@@ -67,7 +67,7 @@ test("the worked example is to be filled in first, and names each value; nothing
   );
 });
 
-test("a bare machine lacks each thing by name, and is sent to the doctor", async () => {
+test("on a bare machine each missing item is named, and the next command is doctor", async () => {
   const report = await machineReport(environment, {}, programs({}));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
     "Terraform",
@@ -105,7 +105,7 @@ test("an OAuth client needs both halves", async () => {
   ).toEqual([]);
 });
 
-test("an authority may be one that the system knows: its absence does not hold up the next step", async () => {
+test("a missing CA file does not block the next step, because the system may trust the CA", async () => {
   const { CONSUL_CACERT: _consul, VAULT_CACERT: _vault, ...known } = ALL;
   const report = await machineReport(environment, known, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
@@ -115,7 +115,7 @@ test("an authority may be one that the system knows: its absence does not hold u
   expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
-test("an agent without a key is no agent", async () => {
+test("an SSH agent without a key counts as missing", async () => {
   const report = await machineReport(
     environment,
     ALL,
@@ -127,7 +127,7 @@ test("an agent without a key is no agent", async () => {
   });
 });
 
-test("only what the environment uses is asked for", async () => {
+test("requires only what the environment uses", async () => {
   const witness = {
     ...own.witness,
     tailnetAddress: "100.64.0.13",
@@ -163,7 +163,7 @@ test("no value of a credential is shown", async () => {
   expect(JSON.stringify(report)).not.toContain("not-to-be-seen");
 });
 
-test("a Terraform that answers slowly is not one without a version", async () => {
+test("a slow Terraform is not reported as having no version", async () => {
   const folder = mkdtempSync(join(tmpdir(), "slow-"));
   writeFileSync(join(folder, "terraform"), "#!/bin/sh\ntrap 'exit 0' TERM\nwhile :; do /bin/sleep 0.1; done\n", {
     mode: 0o755,

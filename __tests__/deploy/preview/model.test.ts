@@ -40,7 +40,7 @@ describe("stacks", () => {
     expect(model.stacks[0].reads).toEqual([]);
   });
 
-  test("an indirect dependency is not named again, and a value is found wherever it is used", () => {
+  test("omits indirect dependencies, and finds a value wherever it is used", () => {
     const read = "${data.terraform_remote_state.cross-stack-reference-input-first.outputs.cross-stack-output-thing}";
     const stacks: Record<string, SynthesizedStack> = {
       third: {
@@ -84,7 +84,7 @@ describe("jobs", () => {
     expect(job(JOBS.postgres).stack).toBe("data-plane");
   });
 
-  test("say how many copies, where, how they are checked and replaced", () => {
+  test("give replica count, placement, health checks and update policy", () => {
     expect(job(JOBS.worker)).toMatchObject({
       kind: "singleton",
       count: 1,
@@ -152,14 +152,14 @@ describe("flows", () => {
     expect(calls(JOBS.rlService, "vault")).toBeUndefined();
   });
 
-  test("of people are what the tailnet grants", () => {
+  test("from users match the tailnet's grants", () => {
     expect(calls("users", JOBS.gateway)?.ports).toEqual(["3000", "8787"]);
     expect(calls("users", JOBS.postgres)).toBeUndefined();
     expect(calls("users", "nomad")).toBeUndefined();
     expect(calls("operators", "nomad")?.ports).toEqual(["4646"]);
   });
 
-  test("to legacy end with it", () => {
+  test("to legacy disappear once it is retired", () => {
     const retired = modelOf({ ...production, legacy: { ...production.legacy, retired: true } });
     expect(retired.flows.filter(({ to }) => to === "legacy")).toEqual([]);
     expect(retired.parties.map(({ id }) => id)).not.toContain("legacy");
@@ -177,7 +177,7 @@ describe("flows", () => {
     expect(moved.flows.find((flow) => flow.from === JOBS.api && flow.to === JOBS.convex)?.ports).toEqual(["13210"]);
   });
 
-  test("both ends of each are parties", () => {
+  test("connect only known parties", () => {
     const parties = model.parties.map(({ id }) => id);
     for (const { from, to } of model.flows) expect(parties).toEqual(expect.arrayContaining([from, to]));
   });
@@ -194,7 +194,7 @@ test("access is the tailnet's policy, grant by grant", () => {
   expect(model.access.tests).toBe(policy.tests.length);
 });
 
-test("traffic by an exit node says so", () => {
+test("traffic through an exit node is marked", () => {
   const { access } = modelOf(LONG_NAMES);
   expect(access.enabled && access.grants.filter(({ via }) => via.length > 0)).toMatchObject([
     { to: ["autogroup:internet"], ports: "every port", via: [expect.stringMatching(/^tag:exit-/)] },

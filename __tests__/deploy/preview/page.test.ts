@@ -48,14 +48,14 @@ test("a section for each link", () => {
   for (const [, id] of page.matchAll(/href="#([^"]+)"/g)) expect(page).toContain(`<section id="${id}">`);
 });
 
-test("what an environment file says is text, never markup", () => {
+test("text from an environment file is escaped", () => {
   const planted = `"><script>alert('x')</script><b title='&`;
   const hostile = previewPage(modelOf({ ...production, tailnet: { ...TAILNET, name: planted } }));
   expect(hostile).not.toContain("<script");
   expect(hostile).toContain("&quot;&gt;&lt;script&gt;alert(&#39;x&#39;)&lt;/script&gt;&lt;b title=&#39;&amp;");
 });
 
-test("what a model says is text in tables, attributes and drawing alike", () => {
+test("text from the model is escaped in tables, attributes and the diagram", () => {
   const planted = "<script>1</script>\"'";
   const hostile = previewPage({
     ...model,

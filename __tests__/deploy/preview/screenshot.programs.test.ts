@@ -55,38 +55,35 @@ there(
       return seen;
     }
 
-    test.each(VIEWS)(
-      "$width pixels, $scheme: drawn, asks for nothing, and nothing sticks out, leaves its box or covers another",
-      async (view) => {
-        const requests: string[] = [];
-        const page = await opened(shown, view, requests);
-        expect(await faults(page)).toEqual([]);
-        await page.screenshot({ fullPage: true, path: join(FOLDER, `production-${view.width}-${view.scheme}.png`) });
-        await page.locator("#topology").scrollIntoViewIfNeeded();
-        const { colours, corner } = await pixelsOf(await page.screenshot());
-        await page.close();
+    test.each(VIEWS)("$width pixels, $scheme: renders without requests, overflow or overlap", async (view) => {
+      const requests: string[] = [];
+      const page = await opened(shown, view, requests);
+      expect(await faults(page)).toEqual([]);
+      await page.screenshot({ fullPage: true, path: join(FOLDER, `production-${view.width}-${view.scheme}.png`) });
+      await page.locator("#topology").scrollIntoViewIfNeeded();
+      const { colours, corner } = await pixelsOf(await page.screenshot());
+      await page.close();
 
-        expect(colours).toBeGreaterThan(100);
-        if (view.scheme === "light") expect(corner).toBeGreaterThan(200);
-        else expect(corner).toBeLessThan(60);
-        expect(requests).toEqual([]);
-      },
-    );
+      expect(colours).toBeGreaterThan(100);
+      if (view.scheme === "light") expect(corner).toBeGreaterThan(200);
+      else expect(corner).toBeLessThan(60);
+      expect(requests).toEqual([]);
+    });
 
-    test.each(WIDTHS)("%i pixels, the longest names that an environment may have: the same", async (width) => {
+    test.each(WIDTHS)("%i pixels, with the longest allowed names: no layout defects", async (width) => {
       const page = await opened(previewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.close();
     });
 
-    test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: the same", async (width) => {
+    test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: no layout defects", async (width) => {
       const page = await opened(previewPage(modelOf(colocated)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
       await page.close();
     });
 
-    test("a text that leaves its box, an overlap and a page that is too wide are noticed", async () => {
+    test("detects overflowing text, an overlap and a page that is too wide", async () => {
       const page = await opened(shown, VIEWS[0]);
       await page.evaluate(`
       const [first, second] = document.querySelectorAll("svg.narrow text");

@@ -10,7 +10,7 @@ const model = modelOf(production);
 const text = previewText(model);
 const ESCAPE = String.fromCharCode(27);
 
-test("opens with five lines that say it all", () => {
+test("opens with a five-line summary", () => {
   const [heading, ...lines] = text.split("\n\n")[0].split("\n");
   expect(heading).toMatch(/ production$/);
   expect(lines.map((line) => line.trim().split(" ")[0])).toEqual(["stacks", "jobs", "rules", "secrets", "images"]);
@@ -27,7 +27,7 @@ test("names every stack, job, grant, secret and image", () => {
     expect(text).toMatch(new RegExp(`^  ${from.join(" ")} +→ ${to.join(" ")} `, "m"));
 });
 
-test.each([88, 100, 120])("fits %i columns, but for a version or hash that is wider than its column", (width) => {
+test.each([88, 100, 120])("fits %i columns, except for a version or hash that is wider than its column", (width) => {
   expect(
     previewText(model, { width })
       .split("\n")
@@ -35,13 +35,13 @@ test.each([88, 100, 120])("fits %i columns, but for a version or hash that is wi
   ).toEqual([]);
 });
 
-test("says nothing of the machine and of the day", () => {
+test("does not depend on the machine or the date", () => {
   expect(text).not.toContain(process.cwd());
   expect(text).not.toMatch(/\b20\d\d-\d\d-\d\d\b(?!T)/);
   expect(previewText(modelOf(production))).toBe(text);
 });
 
-test("has emphasis on a terminal only, and the same words", () => {
+test("uses emphasis only on a terminal, with the same text", () => {
   expect(text).not.toContain(ESCAPE);
   const coloured = previewText(model, { colour: true });
   expect(coloured).toContain(ESCAPE);
@@ -69,7 +69,7 @@ describe("images", () => {
   });
 });
 
-test("what jobs do not share is said of each", () => {
+test("settings that differ between jobs are shown per job", () => {
   const [first, ...others] = model.jobs;
   const mixed = previewText(
     {
@@ -122,11 +122,11 @@ describe("tables", () => {
     expect(wrap("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
   });
 
-  test("keep together what belongs together", () => {
+  test("do not break at a non-breaking space", () => {
     expect(sentence("1\u00a0a 22\u00a0bb", { width: 8 })).toEqual(["  1 a", "  22 bb"]);
   });
 
-  test("of nothing are nothing", () => {
+  test("without rows print nothing", () => {
     expect(table([], { width: 80 })).toEqual([]);
   });
 });

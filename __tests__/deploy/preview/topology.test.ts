@@ -26,7 +26,7 @@ const flowSets = fc.uniqueArray(flow, { selector: ({ from, to }) => `${from} ${t
 const pairs = (flows: readonly Pick<Flow, "from" | "to">[]) => flows.map(({ from, to }) => `${from} ${to}`).sort();
 
 describe("lanes", () => {
-  test("say exactly the flows, no more and no fewer", () => {
+  test("represent exactly the flows", () => {
     fc.assert(
       fc.property(flowSets, (flows) => {
         const said = lanes(rows, flows).flatMap(({ callers, called }) =>
@@ -69,7 +69,7 @@ describe.each([
   ] as const)("of %s", (_name, drawn) => {
     const { width, height, boxes, labels, wires } = layout(drawn, measures);
 
-    test("keeps everything on the sheet", () => {
+    test("keeps everything on the canvas", () => {
       for (const box of boxes) {
         expect(box.x).toBeGreaterThanOrEqual(0);
         expect(box.x + box.width).toBeLessThanOrEqual(width);
@@ -78,7 +78,7 @@ describe.each([
       for (const wire of wires) expect(wire.x).toBeGreaterThan(0);
     });
 
-    test("has no box over another, copies on their nodes apart", () => {
+    test("has no overlapping boxes, except replicas on their nodes", () => {
       const solid = boxes.filter(({ style }) => !["node", "witness", "frame"].includes(style));
       for (const [index, a] of solid.entries()) {
         for (const b of solid.slice(index + 1)) {
@@ -99,14 +99,14 @@ describe.each([
       expect(labels.every(({ in: box }) => ids.includes(box))).toBe(true);
     });
 
-    test("wires that meet a row do so apart", () => {
+    test("wires that end at the same row are spaced apart", () => {
       const met = wires.flatMap(({ ends }) => ends.map(({ y }) => y)).sort((a, b) => a - b);
       expect(met.every((y, index) => index === 0 || y - met[index - 1] >= 4)).toBe(true);
     });
   });
 });
 
-test("copies stand where they may run", () => {
+test("replicas are drawn on the nodes where they may run", () => {
   const { boxes, labels } = layout(model, WIDE);
   const x = (id: string) => boxes.find((box) => box.id === id)!.x;
   expect(boxes.filter(({ id }) => id.startsWith("gvfx-api "))).toHaveLength(2);

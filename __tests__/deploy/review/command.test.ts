@@ -67,7 +67,7 @@ const synthesized = (name: string, change: Partial<Record<(typeof STACK_IDS)[num
 };
 
 describe("touched", () => {
-  test("stacks whose text is another; what cdktf says of itself is none", async () => {
+  test("lists stacks whose text differs, ignoring cdktf's metadata", async () => {
     const [before, after] = [
       synthesized("a"),
       synthesized("b", { app: { resource: { nomad_job: { app: { jobspec: "{ }" } } } } }),
@@ -76,11 +76,11 @@ describe("touched", () => {
     expect(await review("touched", before, before)).toBe("[]");
     expect(await review("touched", before, after, "--of", "foundation,cutover")).toBe("[]");
   });
-  test("planted: a folder without stacks is no change of all of them", async () => {
+  test("planted: a folder without stacks is not treated as a change to all of them", async () => {
     await reviews("no stacks", ["touched", join(folder, "nothing"), synthesized("a")]);
     await reviews("no such stack", ["touched", synthesized("a"), synthesized("a"), "--of", "apps"]);
   });
-  test("planted: a folder with a part of the stacks, a text that was not written to its end, another environment's", async () => {
+  test("planted: refuses a folder with missing stacks, a truncated file, or another environment's stacks", async () => {
     const [whole, part, half] = ["a", "part", "half"].map((name) => synthesized(name));
     rmSync(join(part, "stacks", "app"), { recursive: true });
     await reviews("a part of the stacks", ["touched", part, whole]);
@@ -97,7 +97,7 @@ describe("touched", () => {
     );
     await reviews("of another environment", ["touched", other, whole]);
   });
-  test("stacks are where the synth says that it wrote them, and one that the other revision has not is touched", async () => {
+  test("finds stacks where synth reports them, and counts one that the other revision lacks as touched", async () => {
     const [before, after] = [synthesized("a"), synthesized("beside")];
     const manifest = (stacks: readonly string[]) => ({
       stacks: Object.fromEntries(
@@ -128,7 +128,7 @@ describe("comment", () => {
     ["comment", ...files, "--number", "7", "--revision", "abc123", "--stacks", stacks, "--absent", WAITS] as const;
   const comment = (...of: Parameters<typeof args>) => review(...args(...of));
 
-  test("is one: what comes later is written over it", async () => {
+  test("is updated in place by later runs", async () => {
     const [open, guarded] = [
       write("open.json", diff(planned("app"))),
       write("protected.json", diff(planned("foundation"))),
@@ -142,7 +142,7 @@ describe("comment", () => {
     expect(github.comments[0].body).toMatch(/\| foundation \| 1 .*\n\| app \| 1 /);
   });
 
-  test("is found behind a hundred others, and a person's that quotes it is left alone", async () => {
+  test("is found after a hundred others, and a user's comment that quotes it is left alone", async () => {
     github.add("<!-- gvfx diff production -->\nas it said", ALICE);
     for (let n = 0; n < 150; n++) github.add("another", JOB);
     const own = github.add("<!-- gvfx diff production -->\nold", JOB);
@@ -152,24 +152,24 @@ describe("comment", () => {
     expect(github.comments[0].body).toMatch(/as it said/);
   });
 
-  describe("is one, with the token of a job, an app or a person", () => {
+  describe("stays single with the token of a job, an app or a user", () => {
     const written = () => github.comments.map(({ body, user }) => [user.login, body.includes("count 2 to 3")]);
     const write7 = () => comment("app", write("one.json", diff(planned("app"))));
 
-    test.each([JOB, APP, ALICE])("$login, again and again", async (user) => {
+    test.each([JOB, APP, ALICE])("$login, repeatedly", async (user) => {
       github.tokenOf = user;
       for (let n = 0; n < 3; n++) await write7();
       expect(written()).toEqual([[user.login, true]]);
     });
 
-    test("a person's token, where a job or an app wrote it before", async () => {
+    test("a user's token, after a job or an app wrote the comment", async () => {
       github.tokenOf = ALICE;
       github.add(`${MARKER}\nold`, JOB);
       await write7();
       expect(written()).toEqual([[JOB.login, true]]);
     });
 
-    test("and another person's quote, or one that this token may not change, is left as it is", async () => {
+    test("another user's quote, or a comment that this token may not edit, is left unchanged", async () => {
       github.add(`${MARKER}\nas it said`, BOB);
       github.protect(github.add(`${MARKER}\nold`, JOB));
       github.tokenOf = APP;
@@ -182,13 +182,13 @@ describe("comment", () => {
       ]);
     });
 
-    test("of two jobs that write at once the older comment stays, with what was written last", async () => {
+    test("when two jobs write at once, the older comment stays, with the latest content", async () => {
       github.meanwhile = () => void github.add(`${MARKER}\nof the other job`, JOB);
       expect(await write7()).toMatch(/issuecomment-1$/);
       expect(written()).toEqual([[JOB.login, true]]);
     });
 
-    test("one that cannot be changed for now is not made anew", async () => {
+    test("is not recreated when an edit fails temporarily", async () => {
       github.add(`${MARKER}\nold`, JOB);
       github.limited = true;
       await reviews("asked too often", args("app", write("one.json", diff(planned("app")))));
@@ -196,7 +196,7 @@ describe("comment", () => {
     });
   });
 
-  test("of a change that touches no stack is not made, and one that is there says so", async () => {
+  test("is not created when no stack is touched, and an existing one is updated to say so", async () => {
     await reviews("nothing to say", args("[]"));
     expect(github.comments).toEqual([]);
     github.add("<!-- gvfx diff production -->\nold", JOB);
@@ -210,12 +210,12 @@ describe("comment", () => {
     expect(github.comments[0].body).not.toContain("guardrails");
   });
 
-  test("planted: a token that may not write is said, with what helps", async () => {
+  test("planted: a token without write access is reported, with the fix", async () => {
     github.readOnly = true;
     await reviews("may not write", args("app", write("one.json", diff(planned("app")))));
   });
 
-  test("what is missing is said at once, and what is no diff is refused", async () => {
+  test("reports all missing inputs at once, and refuses a file that is not a diff", async () => {
     await reviews("all is missing", ["comment", "--number", "x"], {});
     await reviews("no diff", args("app", write("bad.json", { stacks: [] })));
     const other = write("other.json", { ...diff(planned("app")), environment: "staging" });
@@ -224,7 +224,7 @@ describe("comment", () => {
   });
 });
 
-test("a guardrail that is broken in any job is told alone", () => {
+test("a guardrail violation in any job replaces the guardrail summary", () => {
   const merged = mergeDiffs(
     [diff(planned("app")), { environment: environment.name, stacks: [], guardrails: { broken: "rule 1" } }],
     { environment: environment.name, expected: [], absent: "" },

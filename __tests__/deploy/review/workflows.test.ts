@@ -52,7 +52,7 @@ const steps = files.flatMap((file) => {
 const secretsIn = (value: unknown): string[] =>
   [...new Set([...JSON.stringify(value ?? null).matchAll(/secrets\.(\w+)/g)].map(([, name]) => name))].sort();
 
-test("who has which secret, by which environment, and who may write what", () => {
+test("each job has the expected environment, secrets and write permissions", () => {
   const may = ({ environment, permissions, steps: own }: Job) => ({
     environment,
     secrets: secretsIn(own),
@@ -86,7 +86,7 @@ test("who has which secret, by which environment, and who may write what", () =>
     expect(Object.values(permissions).filter((access) => access !== "read")).toEqual([]);
 });
 
-test("code of a pull request never runs with the rights of main, and a fork's is given no environment and no right to write", () => {
+test("pull request code never runs with main's permissions, and a fork gets no environment or write permission", () => {
   for (const { on } of Object.values(workflows)) expect(JSON.stringify(on)).not.toContain("pull_request_target");
   for (const job of [diff.jobs.plan, diff.jobs["plan-protected"], diff.jobs.comment])
     expect(job.if).toContain("github.event.pull_request.head.repo.full_name == github.repository");
@@ -96,7 +96,7 @@ test("code of a pull request never runs with the rights of main, and a fork's is
   );
 });
 
-test("what needs the rights of a deploy runs on runners of one's own, and main's is not that of pull requests", () => {
+test("jobs with deploy permissions use self-hosted runners, separate for main and pull requests", () => {
   expect(diff.jobs["plan-protected"]["runs-on"]).toEqual(["self-hosted", "gvfx-protected"]);
   for (const job of Object.values(deployStack.jobs)) expect(job["runs-on"]).toEqual(["self-hosted", "gvfx-deploy"]);
   // Plans with the reader's token, not in HCP Terraform with the deployer's.
@@ -112,7 +112,7 @@ test("a called job is given the secrets of its environment: the callers name eac
     expect(job.secrets).toEqual(Object.fromEntries(named.map((name) => [name, `\${{ secrets.${name} }}`])));
 });
 
-test("every stack is deployed after what it depends on, and cutover by a person alone", () => {
+test("every stack is deployed after its dependencies, and cutover only manually", () => {
   expect(Object.keys(deploy.jobs)).toEqual([...STACK_IDS]);
   for (const stack of STACK_IDS) expect([stack, deploy.jobs[stack].with]).toEqual([stack, { stack }]);
   expect([deploy.jobs["data-plane"].needs, deploy.jobs.app.needs]).toEqual([
@@ -123,7 +123,7 @@ test("every stack is deployed after what it depends on, and cutover by a person 
   for (const job of Object.values(deploy.jobs)) expect(job.if).toContain("vars.GVFX_DEPLOY == 'on'");
 });
 
-test("what is applied is the plan that was told; it leaves its machine encrypted", () => {
+test("the reviewed plan is the one applied, and it is uploaded encrypted", () => {
   const [planned, applied] = [deployStack.jobs.plan, deployStack.jobs.apply].map((job) =>
     job.steps!.map(({ run }) => run ?? "").join("\n"),
   );
@@ -138,12 +138,12 @@ test("what is applied is the plan that was told; it leaves its machine encrypted
   ).toEqual(["${{ inputs.stack }}.tfplan.gpg", "open.json", "protected.json"]);
 });
 
-test("what a job after an approval reads is kept as long as GitHub waits for a reviewer: 30 days", () => {
+test("artifacts needed after an approval are kept for 30 days, as long as GitHub waits for a reviewer", () => {
   for (const { name, "retention-days": days } of uploads())
     if (name !== "plan-protected") expect([name, Number(days) > 30]).toEqual([name, true]);
 });
 
-test("no job waits for ever, and no checkout leaves its token behind", () => {
+test("every job has a timeout, and no checkout persists its token", () => {
   for (const { of, job } of jobs)
     if (job.steps) expect([of, (job["timeout-minutes"] ?? Infinity) <= 90]).toEqual([of, true]);
   for (const { of, step } of steps)
@@ -151,7 +151,7 @@ test("no job waits for ever, and no checkout leaves its token behind", () => {
       expect([of, step.with?.["persist-credentials"]]).toEqual([of, false]);
 });
 
-test("an action of others is a commit, with its version beside it, and the same one everywhere", () => {
+test("each third-party action is pinned to the same commit everywhere, with its version in a comment", () => {
   const used = files.flatMap((file) =>
     [...readFileSync(join(ROOT, file), "utf8").matchAll(/uses: (?!\.\/)(.*)/g)].map(([, uses]) => uses),
   );
@@ -159,7 +159,7 @@ test("an action of others is a commit, with its version beside it, and the same 
   expect(new Set(used).size).toBe(new Set(used.map((uses) => uses.split("@")[0])).size);
 });
 
-test("what people name is no part of a script, and every script is sound", () => {
+test("no user-controlled value is interpolated into a script, and every script is valid", () => {
   for (const { of, step } of steps) {
     if (step.run === undefined) continue;
     // The shell would evaluate an expression in the script; in a variable it is plain text.
@@ -202,7 +202,7 @@ describe("a step that plans", () => {
   });
 });
 
-test("a change is compared with the base that it was merged with, not with the one that it began at", () => {
+test("a change is compared with the base of its merge commit, not with its branch point", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-base-"));
   try {
     const env = {

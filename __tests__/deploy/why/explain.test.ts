@@ -174,7 +174,7 @@ const here = (): Environment => ({ ...environment, nomad: { ...environment.nomad
 
 const nomad = (token = "reader") => new NomadApi({ addresses: [address], token, namespace: "gvfx" });
 
-test("a deployment that failed is found behind its revert, with version, check, image and what the allocation went through", async () => {
+test("finds a failed deployment before its revert, with version, check, image and allocation events", async () => {
   expect(await findFailedDeployment(nomad(), "gvfx-api")).toMatchObject({
     version: 2,
     images: ["registry.example.com/backend@sha256:bad"],
@@ -182,7 +182,7 @@ test("a deployment that failed is found behind its revert, with version, check, 
   });
 });
 
-test("a job whose newest deployment was taken has nothing to explain", async () => {
+test("a job whose newest deployment succeeded has nothing to explain", async () => {
   expect(await findFailedDeployment(nomad(), "gvfx-quiet")).toBeUndefined();
   // A job that failed earlier and has been fixed since.
   expect(await findFailedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
@@ -192,7 +192,7 @@ test("a token that may not read is an error, not an empty answer", async () => {
   await expect(findFailedDeployment(nomad("other"), "gvfx-api")).rejects.toMatchObject({ status: 403 });
 });
 
-test("the jobs that Terraform could not bring to health are read from what it said", () => {
+test("the unhealthy jobs are parsed from Terraform's output", () => {
   expect(
     parseFailedJobs(
       "Error: ...\n\n  with nomad_job.gvfx-api,\n  on cdk.tf.json line 1\n  with nomad_job.gvfx-worker,\n  with nomad_job.gvfx-api,\n",
@@ -231,7 +231,7 @@ test("gvfx why of a lab uses the lab's states, not the shell's variables, and re
 });
 
 describe("a system job that failed", () => {
-  test("is dead where its newest allocation failed and its node is well", async () => {
+  test("is dead on a healthy node where its newest allocation failed", async () => {
     const dead = await findDeadAllocations(nomad(), "gvfx-gateway");
     // In an adopted cluster, only the app nodes count.
     expect(await findDeadAllocations(nomad(), "gvfx-gateway", [dead[0].node])).toEqual([dead[0]]);
@@ -250,12 +250,12 @@ describe("a system job that failed", () => {
     expect(await findDeadAllocations(nomad(), "gvfx-backup-stream")).toEqual([]);
   });
 
-  test("is no service, nor one that is not deployed, and a token that may not read is an error", async () => {
+  test("is not reported for a service job, and a token that may not read is an error", async () => {
     expect(await findDeadAllocations(nomad(), "gvfx-quiet")).toEqual([]);
     await expect(findDeadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
   });
 
-  test("makes gvfx why exit with 1, and without it all is well", async () => {
+  test("makes gvfx why exit with 1, which otherwise succeeds", async () => {
     await why("a dead system job", ["gvfx-gateway"], here());
     await why("healthy", ["gvfx-quiet"], here());
   });

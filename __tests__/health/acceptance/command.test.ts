@@ -39,7 +39,7 @@ async function smoke(outcomes: readonly Outcome[], ...args: string[]) {
   return { status, out: out.join("\n"), sides };
 }
 
-test("exit status by the worst verdict, and a report beside the table", async () => {
+test("the worst verdict sets the exit status, and a report accompanies the table", async () => {
   expect(await smoke([pass("ok")])).toMatchObject({
     status: 0,
     sides: ["nomad"],
@@ -62,12 +62,12 @@ test("exit status by the worst verdict, and a report beside the table", async ()
   });
 });
 
-test("planted: nothing looked at is no success", async () => {
+test("planted: a run without checks does not pass", async () => {
   expect(verdictOf([])).toBe("inconclusive");
   expect(await smoke([])).toMatchObject({ status: 3 });
 });
 
-test("figures and timelines: on the page with their words, the bound beside the value", () => {
+test("the page shows labelled figures and timelines, with each bound beside its value", () => {
   const checks: Checked[] = [{ id: "a", title: "<b>checked</b>", outcome: fail("it & that", "mend") }];
   const result: AcceptanceResult = {
     version: 1,

@@ -30,7 +30,7 @@ test("nearest rank: of 20 the 95th percentile is the 19th", () => {
   ]);
 });
 
-test("median, 95th percentile and rate, without the first request of each asker; what fails is counted and not timed", async () => {
+test("median, 95th percentile and rate exclude each client's first request; failures are counted but not timed", async () => {
   const clock = { time: 0 };
   let number = 0;
   // 500 ms for the connection, then 10 ms, and one of twenty 100 ms.
@@ -48,7 +48,7 @@ describe("compared with a baseline", () => {
   const measured = [{ id: "read", p50: 10, p95: 30, perSecond: 50, failed: 0 }];
   const asked = [workload("read", () => 0, { time: 0 })];
 
-  test("within the ratio it passes, at each side of it; planted: slower fails with both numbers", () => {
+  test("passes at exactly the allowed ratio; planted: a slower result fails with both numbers", () => {
     expect(verdictOf(compared(asked, measured, baseline(20), 1.5, "record one").checks)).toBe("pass");
     const slower = compared(asked, measured, baseline(19.9), 1.5, "record one");
     expect(slower.checks[0].outcome).toMatchObject({
@@ -69,7 +69,7 @@ describe("compared with a baseline", () => {
   });
 });
 
-test("recorded on one side, compared on the other; a file that is no baseline is refused", async () => {
+test("a baseline recorded on one side is compared on the other; an invalid baseline file is refused", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
   const file = join(folder, "perf-baseline.json");
   const perf = (...args: string[]) =>

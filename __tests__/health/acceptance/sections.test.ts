@@ -39,7 +39,7 @@ test("planted: a section is open while it must be closed, and closed while it mu
   await scene("closed while they must be open");
 });
 
-test("planted: a 404 of an app that has no such page is no closed section; and interrupted, it could not be judged", async () => {
+test("planted: the app's own 404 does not count as a closed section; an interrupted run is inconclusive", async () => {
   app.sections = "absent";
   await scene("an app that has no such page", "--expect", "closed");
   const found = await runAcceptance(checks("open"), AbortSignal.abort());

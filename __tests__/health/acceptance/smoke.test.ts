@@ -56,7 +56,7 @@ const wrong = (checks: readonly Checked[]) =>
       .map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]),
   );
 
-test("a side that works passes, and is asked for itself, wherever users are sent", async () => {
+test("a working side passes, and is checked directly, wherever users are routed", async () => {
   const checks = await smoke();
   expect(wrong(checks)).toEqual({});
   expect(checks.map(({ id }) => id)).toEqual([
@@ -116,13 +116,13 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
   });
 });
 
-test("planted: an API that tells without a token is a failure; where the app is given none it is not asked", async () => {
+test("planted: an API that responds without a token fails; the check is skipped if the app has no token", async () => {
   app.open = true;
   expect(wrong(await smoke())).toEqual({ "api-token": expect.stringMatching(/^fail: .*answered 200 without a token/) });
   expect((await smoke({ token: undefined })).map(({ id }) => id)).not.toContain("api-token");
 });
 
-test("planted: one path that wants no token, and an RL service without its models", async () => {
+test("planted: one path that needs no token, and an RL service without its models", async () => {
   app.exempt = ["/ops/gaps/health"];
   expect(wrong(await smoke())).toEqual({
     "api-token": expect.stringContaining("/ops/gaps/health answered 200 without a token"),
@@ -144,7 +144,7 @@ test("planted: an app without its store of agents cannot trade, and fails", asyn
   expect(Object.keys(wrong(await smoke()))).toEqual(["api-agents", "api-risk-limits"]);
 });
 
-test("interrupted, it could not be judged: that is no failure of the side", async () => {
+test("an interrupted run is inconclusive, not a failure of the side", async () => {
   const found = await runAcceptance(smokeChecks(options()), AbortSignal.abort());
   const verdict = (id: string) => found.find((check) => check.id === id)!.outcome.verdict;
   expect(["api-health", "api-token", "rl-health", "frontend", "fresh"].map(verdict)).toEqual(
@@ -164,14 +164,14 @@ test("planted: a 200 with zeros is no evidence: stale rows fail, and are named",
   });
 });
 
-test("planted: one feed of one pair that is missing is seen", async () => {
+test("planted: detects one missing feed of one pair", async () => {
   rows.missing.add("ETH-USDT mark_index");
   expect(wrong(await smoke())).toEqual({
     fresh: `fail: 1 of ${LIVE} pairs and feeds are stale: ETH-USDT mark_index (older than 30s, or none)`,
   });
 });
 
-test("young rows to which nothing is added: a failure while a worker runs, inconclusive while none does", async () => {
+test("recent rows that stop growing fail while a worker runs, and are inconclusive while none does", async () => {
   rows.stoppedAt = rows.time;
   expect(wrong(await smoke())).toEqual({ alive: expect.stringMatching(/^fail: .*although a worker runs/) });
   workerRuns = false;
@@ -179,7 +179,7 @@ test("young rows to which nothing is added: a failure while a worker runs, incon
   expect(wrong(await smoke())).toEqual({ alive: expect.stringMatching(/^inconclusive: .*no worker runs/) });
 });
 
-test("two workers are the first thing that is said", async () => {
+test("two workers are reported first", async () => {
   const twoWorkers = async () => "Nomad's worker, who holds the lease, and the legacy worker, process 12: BOTH TRADE";
   const checks = await smoke({ twoWorkers });
   expect(wrong(checks)).toEqual({ "one-worker": expect.stringMatching(/^fail: TWO WORKERS: .*process 12/) });
@@ -196,7 +196,7 @@ test("two workers are the first thing that is said", async () => {
   expect(wrong(await smoke({ twoWorkers: async () => undefined }))).toEqual({});
 });
 
-test("what cannot be reached fails by its address, beside what can", async () => {
+test("an unreachable service fails with its address, and the others are still checked", async () => {
   const gone = "http://127.0.0.1:9";
   const found = wrong(await smoke({ apis: [app.url, gone] }));
   expect(Object.keys(found)).toEqual(
@@ -206,7 +206,7 @@ test("what cannot be reached fails by its address, beside what can", async () =>
   expect(found["api-health"]).not.toContain(`${app.url}:`);
 });
 
-test("where the exchange knows addresses, the worker's is one of them", async () => {
+test("if the exchange has an allowlist, the worker's address must be on it", async () => {
   const from = (address: string | null, expected: boolean | null) => ({
     publicAddress: async () => ({ address, expected }),
   });

@@ -183,7 +183,7 @@ const PLANTED = [
   "c2VjcmV0",
 ];
 
-test("values of the worked example are named, and nothing is asked at addresses of nobody", async () => {
+test("lists the worked example's values, and contacts none of its addresses", async () => {
   const before = doubles.map(({ requests }) => requests.length);
   const report = await json({
     toFillIn: () => [{ path: "nodes[0].tailnetName", value: "server-1.example-tailnet.ts.net" }],
@@ -200,7 +200,7 @@ test("values of the worked example are named, and nothing is asked at addresses 
   expect(doubles.map(({ requests }) => requests.length)).toEqual(before);
 });
 
-describe("everything as the environment says", () => {
+describe("when everything matches the environment", () => {
   test("each check passes, and the status is 0", async () => {
     nodes();
     const report = await json();
@@ -260,7 +260,7 @@ describe("no secret is printed", () => {
     for (const secret of PLANTED) for (const output of outputs) expect(output).not.toContain(secret);
   });
 
-  test("what a service repeats is shown as taken out", async () => {
+  test("a secret that a service echoes is shown as redacted", async () => {
     states.consul.datacenters = [SECRETS.consul];
     nodes(notLoggedIn);
     const { text } = await run();
@@ -277,7 +277,7 @@ describe("no secret is printed", () => {
   });
 });
 
-test("status 3 without credentials: what needs them is inconclusive, names the variable, and nothing of it passes", async () => {
+test("status 3 without credentials: checks that need them are inconclusive and name the variable", async () => {
   nodes();
   const { CONSUL_CACERT, VAULT_CACERT, REGISTRY_CACERT } = credentials();
   const report = await json({ variables: { CONSUL_CACERT, VAULT_CACERT, REGISTRY_CACERT } });
@@ -292,7 +292,7 @@ test("status 3 without credentials: what needs them is inconclusive, names the v
   for (const check of unseen) expect(check.mend).toMatch(/export [A-Z_]+=/);
 });
 
-test("OpenTofu and a docker login will do", async () => {
+test("OpenTofu and a docker login are sufficient", async () => {
   nodes();
   const auth = Buffer.from(`${REGISTRY_USER}:${SECRETS.registry}`).toString("base64");
   place("/docker/config.json", JSON.stringify({ auths: { [env.images.registry.host]: { auth } } }), 0o600);
@@ -322,7 +322,7 @@ describe("nodes that cannot be logged in to", () => {
     expect(report.status).toBe(1);
   });
 
-  test("the text mends neighbours that are mended alike once", async () => {
+  test("the text prints a shared fix once for adjacent checks", async () => {
     nodes((state, number) => number === 1 && notLoggedIn(state));
     const { text, status } = await run();
     expectTranscript("doctor", [], { written: text, status }, [
@@ -337,7 +337,7 @@ describe("nodes that cannot be logged in to", () => {
     ]);
   });
 
-  test("an end of the run leaves what is not done inconclusive, and ends the logins", async () => {
+  test("ending the run leaves unfinished checks inconclusive, and closes the SSH sessions", async () => {
     nodes((state) => {
       state.sshDelaySeconds = 30;
     });
@@ -354,7 +354,7 @@ describe("nodes that cannot be logged in to", () => {
     expect(report.status).toBe(3);
   });
 
-  test("an interrupt reports what was seen, with the status of one", async () => {
+  test("an interrupt reports the results so far, with the interrupt's exit status", async () => {
     nodes((state) => {
       state.sshDelaySeconds = 30;
     });
@@ -367,7 +367,7 @@ describe("nodes that cannot be logged in to", () => {
   });
 });
 
-test("a variable that names no file says so before anything is asked", async () => {
+test("a variable that names a missing file is reported before any request", async () => {
   await expect(run([], { variables: { CONSUL_CACERT: "/nowhere/ca.pem" } })).rejects.toThrow(
     /^CONSUL_CACERT .*\/nowhere\/ca\.pem/,
   );

@@ -25,7 +25,7 @@ afterAll(() => double.close());
 
 const ALL = ["answers", "datacenter", "clock", "acls", "default-deny", "token", "servers", "versions"];
 
-test.each(ALL)("%s passes against a Consul that is as the environment says", async (id) => {
+test.each(ALL)("%s passes against a Consul that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
@@ -201,19 +201,19 @@ test.each([
   [28, "pass"],
   [-28, "pass"],
 ])(
-  "a clock %d s away passes: Consul's headers count whole seconds, and the line is at 30",
+  "a clock offset of %d s passes: Consul's headers have whole seconds, and the limit is 30",
   async (seconds, verdict) => {
     state.clockSeconds = seconds;
     expect(await check("clock")).toMatchObject({ verdict });
   },
 );
 
-test("a token that ends in 61 min outlives a deploy", async () => {
+test("a token that expires in 61 min outlives a deploy", async () => {
   state.tokenExpires = new Date(Date.now() + 61 * 60_000).toISOString();
   expect(await check("token")).toMatchObject({ verdict: "pass" });
 });
 
-test("without a token nothing is asked that needs one, and nothing of it passes", async () => {
+test("without a token, checks that need one send no request and do not pass", async () => {
   for (const id of ["token", "servers", "versions"]) {
     expect(await runCheck(doubledEnvironment({ consul: double.url }), `consul.${id}`)).toMatchObject({
       verdict: "inconclusive",
@@ -223,7 +223,7 @@ test("without a token nothing is asked that needs one, and nothing of it passes"
   expect(double.requests).toEqual([]);
 });
 
-test("whether ACLs guard is asked without the token, and no key is written", async () => {
+test("ACL enforcement is checked without the token, and no key is written", async () => {
   await check("acls");
   await check("default-deny");
   expect(double.requests.map(({ method, path }) => `${method} ${path}`)).toEqual(
@@ -251,7 +251,7 @@ test.each([
   expect(versionsOutcome(agents, [server("100.64.0.21", version)])).toMatchObject({ verdict });
 });
 
-test("a server that the environment does not list is none of its business", () => {
+test("ignores a server that the environment does not list", () => {
   const env = productionEnvironment();
   const listed = env.consul.servers.map((address) => server(address, "1.21.4"));
   expect(serversOutcome(env, [...listed, server("100.64.0.29", "1.21.4")])).toMatchObject({ verdict: "pass" });
@@ -268,11 +268,11 @@ describe("TLS", () => {
   const asked = (address: string, consulCa?: string) =>
     runCheck(doubledEnvironment({ consul: address }), "consul.answers", { consulCa });
 
-  test("by the authority that CONSUL_CACERT names", async () => {
+  test("verifies with the CA that CONSUL_CACERT names", async () => {
     expect(await asked(secure.url, certificates.ca)).toMatchObject({ verdict: "pass" });
   });
 
-  test("an authority that this machine does not know decides nothing; another one than the named fails", async () => {
+  test("a CA unknown to this machine is inconclusive; one that differs from the configured CA fails", async () => {
     expect(await asked(secure.url)).toMatchObject({
       verdict: "inconclusive",
       mend: expect.stringContaining("export CONSUL_CACERT="),
@@ -290,7 +290,7 @@ describe("TLS", () => {
     });
   });
 
-  test("https where plain HTTP is spoken fails", async () => {
+  test("https to a plain HTTP server fails", async () => {
     expect(await asked(double.url.replace("http:", "https:"), certificates.ca)).toMatchObject({
       verdict: "fail",
       mend: expect.stringContaining(double.url.replace("http:", "https:")),
@@ -298,7 +298,7 @@ describe("TLS", () => {
   });
 });
 
-test("nobody there: the first check fails, the others were not looked at", async () => {
+test("with no server, the first check fails and the others are skipped", async () => {
   const gone = await startDouble(() => ({}));
   await gone.close();
   const env = doubledEnvironment({ consul: gone.url });
@@ -312,7 +312,7 @@ test("nobody there: the first check fails, the others were not looked at", async
   });
 });
 
-test("something else there decides nothing", async () => {
+test("another service at the address is inconclusive", async () => {
   const other = await startDouble(() => ({ body: "<html>It works!</html>" }));
   expect(await runCheck(doubledEnvironment({ consul: other.url }), "consul.answers")).toMatchObject({
     verdict: "inconclusive",

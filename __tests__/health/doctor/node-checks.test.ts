@@ -39,16 +39,16 @@ describe("clock", () => {
     [491, 10, "inconclusive"],
     [510, 10, "inconclusive"],
     [511, 10, "fail"],
-  ])("%d ms away, to %d ms: %s", (milliseconds, uncertainty, expected) => {
+  ])("offset %d ms, uncertainty %d ms: %s", (milliseconds, uncertainty, expected) => {
     expect(verdict(clockCheck(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
   });
 
-  test("one that nothing keeps will drift, however right it is now", () => {
+  test("an unsynchronized clock fails, even if it is correct now", () => {
     expect(verdict(clockCheck(dataNode, facts({ synchronized: false })))).toBe("fail");
     expect(verdict(clockCheck(dataNode, facts({ synchronized: undefined })))).toBe("pass");
   });
 
-  test("one that could not be read decides nothing", () => {
+  test("an unreadable clock is inconclusive", () => {
     expect(verdict(clockCheck(dataNode, facts({ clock: undefined })))).toBe("inconclusive");
   });
 });
@@ -56,7 +56,7 @@ describe("clock", () => {
 describe("synchronous writes", () => {
   const timed = (seconds: number[]) => facts({ syncs: new Map([["/var/lib/nomad", { folder: "/var/lib", seconds }]]) });
 
-  test("the 99th percentile is that of nearest rank", () => {
+  test("the 99th percentile uses the nearest rank", () => {
     expect(
       percentile(
         Array.from({ length: 100 }, (_, i) => i + 1),
@@ -85,7 +85,7 @@ describe("synchronous writes", () => {
     expect(verdicts).toEqual(["pass", "fail"]);
   });
 
-  test("a disk that was not timed decides nothing", () => {
+  test("a disk that was not timed is inconclusive", () => {
     expect(verdict(syncOutcome(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
   });
 });
@@ -94,7 +94,7 @@ describe("disk space", () => {
   const needed = neededSpace(env, dataNode, "/var/lib/docker");
   const gib = (path: string): number => (needed.get(path)?.bytes ?? 0) / 2 ** 30;
 
-  test("needs what the node reserves besides Nomad's own, and volumes on both app nodes: the data, and its backups", () => {
+  test("needs the node's reserve plus Nomad's own space, and room on both app nodes for the data and its backups", () => {
     expect(Object.fromEntries([...needed].map(([path, size]) => [path, `${size}`]))).toEqual({
       "/var/lib/nomad": "15GiB",
       "/var/lib/consul": "1GiB",
@@ -107,7 +107,7 @@ describe("disk space", () => {
   });
 
   test.each(["/var/lib/nomad", "/var/lib/consul", "/var/lib/docker", "/srv/gvfx"])(
-    "%s on a disk of its own: exactly enough, and a byte less",
+    "%s on a separate disk: exactly enough, and a byte less",
     (path) => {
       const rest = goodFacts.disks.filter((d) => d.path !== path);
       expect(verdict(spaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe("pass");
@@ -138,7 +138,7 @@ describe("disk space", () => {
     ).toBe(expected);
   });
 
-  test("a disk that was not measured decides nothing", () => {
+  test("a disk that was not measured is inconclusive", () => {
     expect(spaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.slice(1) }))).toMatchObject({
       verdict: "inconclusive",
       detail: expect.stringContaining("/var/lib/nomad"),
@@ -263,7 +263,7 @@ describe("files that the operator places", () => {
     ["a second less", "fail", ["2026-01-30T23:59:59Z"]],
     ["a former one beside it", "pass", ["2025-06-01T00:00:00Z", "2030-01-01T00:00:00Z"]],
     ["none in the file", "fail", []],
-  ])("authority, %s: %s", (_what, expected, ends) => {
+  ])("CA, %s: %s", (_what, expected, ends) => {
     expect(
       verdict(
         certificateOutcome(
@@ -303,13 +303,16 @@ describe("platform and programs", () => {
     ["19.03.15", false, [], "fail"],
     ["27.3.1", true, [], "fail"],
     ["27.3.1", true, ["registry.example.com"], "pass"],
-  ])("engine %s, registry without TLS %p, told so %p: %s", (version, plainHttp, insecureRegistries, expected) => {
-    expect(
-      verdict(dockerOutcome(env, facts({ docker: { state: "answers", version, insecureRegistries } }), plainHttp)),
-    ).toBe(expected);
-  });
+  ])(
+    "engine %s, registry without TLS %p, configured as insecure %p: %s",
+    (version, plainHttp, insecureRegistries, expected) => {
+      expect(
+        verdict(dockerOutcome(env, facts({ docker: { state: "answers", version, insecureRegistries } }), plainHttp)),
+      ).toBe(expected);
+    },
+  );
 
-  test("a range of addresses that has the registry's counts; planted: one that has it not does not", () => {
+  test("an address range that contains the registry counts; planted: another range does not", () => {
     const at = (host: string, insecureRegistries: readonly string[]) =>
       verdict(
         dockerOutcome(
@@ -325,7 +328,7 @@ describe("platform and programs", () => {
     ]).toEqual(["pass", "fail", "fail"]);
   });
 
-  test("an engine that is not there, or does not answer", () => {
+  test("a missing or unresponsive engine", () => {
     expect(verdict(dockerOutcome(env, facts({ docker: { state: "absent" } }), false))).toBe("fail");
     expect(verdict(dockerOutcome(env, facts({ docker: { state: "silent", complaint: "no daemon" } }), false))).toBe(
       "fail",
@@ -337,7 +340,7 @@ describe("platform and programs", () => {
     ).toBe("inconclusive");
   });
 
-  test("the login becomes root, or the deploy would stop", () => {
+  test("the login must be able to become root, or the deploy would stop", () => {
     expect(verdict(loginOutcome(dataNode, goodFacts))).toBe("pass");
     expect(mend(loginOutcome(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
   });

@@ -44,7 +44,7 @@ describe("ports", () => {
     },
   );
 
-  test("every port of agents, gateway and data is asked for, the last on the data node alone", () => {
+  test("checks every agent, gateway and data port, the data ports only on the data node", () => {
     expect(portUses(env, dataNode).map((use) => `${use.protocol} ${use.port}`)).toEqual([
       "tcp 4646",
       "tcp 4647",
@@ -68,7 +68,7 @@ describe("ports", () => {
   });
 
   test.each(portUses(env, dataNode).map((use) => [`${use.protocol} ${use.port}`, use] as const))(
-    "%s taken on every address: fail, naming who",
+    "%s bound on all addresses fails, and names the process",
     (_name, use) => {
       expect(portsOutcome(env, dataNode, listening(on(use.port, "*", "python3", use.protocol)))).toMatchObject({
         verdict: "fail",
@@ -105,7 +105,7 @@ describe("ports", () => {
     ).toMatchObject({ verdict: "pass", detail: expect.stringMatching(/ 4646, 8787 /) });
   });
 
-  test("without root's eyes a taken port is nobody's yet", () => {
+  test("without root, a port with an unknown owner is inconclusive", () => {
     const taken = on(4646, dataNode.address);
     expect(
       verdict(portsOutcome(env, dataNode, facts({ root: false, listeners: [{ ...taken, program: undefined }] }))),
@@ -138,7 +138,7 @@ describe("legacy on a node", () => {
     expect(verdict(legacyOutcome(here(moved), dataNode))).toBe("pass");
   });
 
-  test("a Convex of its own holds a port too, on the data node", () => {
+  test("its own Convex also occupies a port on the data node", () => {
     expect(legacyOutcome(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3210 .*convex/),
@@ -148,7 +148,7 @@ describe("legacy on a node", () => {
     );
   });
 
-  test("is no check where legacy is elsewhere or gone", () => {
+  test("is not checked when legacy is elsewhere or retired", () => {
     expect(legacyOutcome(env, dataNode)).toBeUndefined();
     expect(legacyOutcome(here(), otherNode)).toBeUndefined();
     expect(legacyOutcome(here({}, { retired: true }), dataNode)).toBeUndefined();
@@ -170,7 +170,7 @@ describe("network", () => {
     );
   });
 
-  test("a key that ends fails once foundation has been deployed, however far away the end is", () => {
+  test("an expiring key fails once foundation is deployed, however distant the expiry", () => {
     const self = goodFacts.tailscale?.self;
     const ending = facts({
       tailscale: { version: "1.90.6", self: self && { ...self, keyExpiry: new Date("2099-01-01T00:00:00Z") } },
@@ -231,7 +231,7 @@ describe("network", () => {
     );
   });
 
-  test("the public address is one that the exchange knows the API key by", () => {
+  test("the public address must be on the API key's allowlist", () => {
     const egress = { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
     const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): Outcome =>
       publicAddressOutcome({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
@@ -241,7 +241,7 @@ describe("network", () => {
     expect(mend(seen(undefined, ["witness"]))).toMatch(/gvfx-egress/);
   });
 
-  test("resolvers that could not be asked decide nothing", () => {
+  test("resolvers that could not be queried are inconclusive", () => {
     expect(verdict(recursorsOutcome(dataNode, facts({ recursors: undefined }), "releases.hashicorp.com"))).toBe(
       "inconclusive",
     );
@@ -255,7 +255,7 @@ test.each<[SshFailureReason, string, RegExp]>([
   ["no-ssh", "inconclusive", /openssh-client/],
   ["interrupted", "inconclusive", /gvfx doctor/],
   ["other", "fail", /ssh -p 22 deploy@100\.64\.0\.11/],
-])("ssh that ends by %s is %s, with a way to mend it", (reason, expected, way) => {
+])("ssh that fails with %s is %s, with a fix", (reason, expected, way) => {
   const outcome = sshTrouble(dataNode, new SshFailure(reason, "what ssh said"));
   expect(verdict(outcome)).toBe(expected);
   expect(mend(outcome)).toMatch(way);

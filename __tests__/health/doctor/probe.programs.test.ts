@@ -51,7 +51,7 @@ test("quotes every value of an environment", async () => {
   expect(readdirSync(files)).not.toContain("planted");
 });
 
-test("says what the node is", async () => {
+test("reports the node's facts", async () => {
   const facts = await probe((state) => {
     state.nomad = "2.0.5";
     state.consul = "1.21.4";
@@ -83,12 +83,12 @@ test("says what the node is", async () => {
   expect(facts.listeners).toContainEqual({ protocol: "tcp", address: "*", port: 22, program: "sshd", pid: 700 });
 });
 
-test("a container keeps no clock of its own, so nothing is said of one", async () => {
+test("reports no clock synchronization for a container, which has no clock of its own", async () => {
   const { synchronized } = await probe((state) => Object.assign(state, { container: true, synchronized: "no" }));
   expect(synchronized).toBeUndefined();
 });
 
-test("says what is wrong with it", async () => {
+test("reports the node's problems", async () => {
   const facts = await probe((state) =>
     Object.assign(state, {
       root: false,
@@ -109,7 +109,7 @@ test("says what is wrong with it", async () => {
   expect(facts.tailscale?.self?.keyExpiry).toEqual(new Date("2027-01-01T00:00:00Z"));
 });
 
-test.each([0, 800, -3_000])("reads a clock that is %d ms away, less the travel time", async (offset) => {
+test.each([0, 800, -3_000])("reads a clock offset of %d ms, corrected for latency", async (offset) => {
   const { clock } = await probe((state) => {
     state.clockOffsetMs = offset;
   });
@@ -117,7 +117,7 @@ test.each([0, 800, -3_000])("reads a clock that is %d ms away, less the travel t
   expect(clock?.uncertainty).toBeLessThan(400);
 });
 
-test("takes half of the travel time out, and whole seconds for what they are", () => {
+test("subtracts half the round trip, and widens the uncertainty for whole seconds", () => {
   expect(clockSample("1795543741123456789", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
     milliseconds: expect.closeTo(73.46, 1),
     uncertainty: 50,
@@ -173,7 +173,7 @@ test("measures disks, Docker's own among them", async () => {
   );
 });
 
-test("looks at files by mode and owner, and lets no secret out", async () => {
+test("reports the mode and owner of files, and leaks no secret", async () => {
   const key = Buffer.alloc(32, 9).toString("base64");
   mkdirSync(`${files}/etc/consul.d`, { recursive: true });
   mkdirSync(`${files}/etc/nomad.d`, { recursive: true });
@@ -204,7 +204,7 @@ test("looks at files by mode and owner, and lets no secret out", async () => {
   expect(lines.join("\n")).not.toContain("cGxhbnRlZA");
 });
 
-test("tells an open port from a closed one and a name that is none, and asks a resolver", async () => {
+test("distinguishes an open port, a closed port and an unknown name, and queries a resolver", async () => {
   const open = await startDouble(() => ({}));
   const closed = await startDouble(() => ({}));
   await closed.close();
@@ -235,7 +235,7 @@ test("tells an open port from a closed one and a name that is none, and asks a r
   expect(facts.recursors?.get("100.64.0.23")?.[3]).toBe(0x82);
 });
 
-test("facts are read between its own first and last line alone", () => {
+test("facts are read only between the probe's first and last line", () => {
   expect(parseFacts(["Welcome!", "system=Fake", BEGIN, "system=Linux", END, "bye"], undefined).system).toBe("Linux");
   expect(() => parseFacts(["system=Linux"], undefined)).toThrow(UnreadableFacts);
   expect(() => parseFacts([BEGIN, "system=Linux"], undefined)).toThrow(UnreadableFacts);
@@ -336,12 +336,12 @@ describe("ssh", () => {
     });
   });
 
-  test("a machine without ssh says so", async () => {
+  test("reports a machine without ssh", async () => {
     await expect(runScript(node, "true", { variables: { PATH: files } })).rejects.toMatchObject({ reason: "no-ssh" });
   });
 });
 
-test("the witness is looked at where it exists, and for what it has", () => {
+test("the witness is probed if it exists, and only for what applies to it", () => {
   const production = productionEnvironment();
   expect(probedNodes(production).map((n) => n.name)).toEqual(["server-1", "server-2"]);
   const existing = {

@@ -39,7 +39,7 @@ test.each(["bearer", "basic", "both"] as const)("images may be pulled by a chall
   });
 });
 
-test("the right that is asked for is to pull, by repository", async () => {
+test("requests the pull scope for each repository", async () => {
   await check("pull");
   const scopes = secure.requests
     .filter(({ path }) => path.startsWith("/token?"))
@@ -58,7 +58,7 @@ test.each(["bearer", "basic"] as const)("a wrong password fails (%s)", async (sc
   ).toMatchObject({ verdict: "fail", mend: expect.stringContaining("docker login") });
 });
 
-test("without credentials nothing is asked, and it does not pass", async () => {
+test("without credentials no request is sent, and the check does not pass", async () => {
   expect(await check("pull", { registryCa: certificates.ca })).toMatchObject({
     verdict: "inconclusive",
     mend: expect.stringContaining("REGISTRY_USERNAME="),
@@ -66,7 +66,7 @@ test("without credentials nothing is asked, and it does not pass", async () => {
   expect(secure.requests).toEqual([]);
 });
 
-test("a repository without images yet decides nothing", async () => {
+test("a repository without images is inconclusive", async () => {
   state.repositories = ["tv-goldviewfx-backend"];
   expect(await check("pull")).toMatchObject({
     verdict: "inconclusive",
@@ -99,7 +99,7 @@ test("plain HTTP fails where a password is sent, and passes where the environmen
   expect(await runCheck(open(env), "registry.pull")).toMatchObject({ verdict: "pass" });
 });
 
-test("an open registry that asks for credentials all the same fails", async () => {
+test("a registry configured as open fails if it requires credentials", async () => {
   expect(
     await runCheck(open(doubledEnvironment({ registry: host(secure) })), "registry.pull", {
       registryCa: certificates.ca,
@@ -107,7 +107,7 @@ test("an open registry that asks for credentials all the same fails", async () =
   ).toMatchObject({ verdict: "fail", mend: expect.stringContaining("images.registry.credentials") });
 });
 
-test("an authority that this machine does not know decides nothing", async () => {
+test("a CA unknown to this machine is inconclusive", async () => {
   expect(await check("answers", {})).toMatchObject({
     verdict: "inconclusive",
     mend: expect.stringContaining("export REGISTRY_CACERT="),
@@ -118,7 +118,7 @@ test("an authority that this machine does not know decides nothing", async () =>
   });
 });
 
-test("only repositories on this registry are its own", () => {
+test("checks only the repositories on this registry", () => {
   const env = productionEnvironment();
   expect(ownRepositories(env)).toEqual(["tv-goldviewfx-backend", "tv-goldviewfx-frontend", "tv-goldviewfx-rl-service"]);
   expect(ownRepositories({ images: { ...env.images, backend: "ghcr.io/example/backend" } })).toHaveLength(2);

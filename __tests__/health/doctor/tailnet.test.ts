@@ -37,11 +37,11 @@ beforeEach(() => {
 });
 afterAll(() => double.close());
 
-test.each(ALL)("%s passes in a tailnet that is as the environment says", async (id) => {
+test.each(ALL)("%s passes in a tailnet that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
-test("an OAuth client will do for an API key", async () => {
+test("an OAuth client can replace an API key", async () => {
   expect(await check("server-1.device", OAUTH)).toMatchObject({ verdict: "pass" });
   expect(double.requests[0]).toMatchObject({ method: "POST", path: "/api/v2/oauth/token" });
 });
@@ -265,13 +265,13 @@ test.each<[string, (s: TailscaleState) => void, string]>([
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
-test("credentials that are not known decide nothing, and their words are not repeated", async () => {
+test("unknown credentials are inconclusive, and are not echoed", async () => {
   const outcome = await check("server-1.device", { clientId: "client", clientSecret: "tskey-client-wrong" });
   expect(outcome).toMatchObject({ verdict: "inconclusive", mend: expect.stringContaining("TAILSCALE_API_KEY=") });
   expect(JSON.stringify(outcome)).not.toContain("tskey-client-wrong");
 });
 
-test("without credentials nothing is asked", async () => {
+test("without credentials no request is sent", async () => {
   for (const id of ALL)
     expect(
       await runCheck(env, `tailnet.${id}`, {}, { apis: { tailscale: double.url, vultr: double.url } }),
@@ -279,7 +279,7 @@ test("without credentials nothing is asked", async () => {
   expect(double.requests).toEqual([]);
 });
 
-test("what Tailscale finds wrong is shown, each failed test of the policy with who it speaks for", async () => {
+test("shows Tailscale's validation errors, with the source of each failed policy test", async () => {
   state.fault = {
     message: "test(s) failed",
     data: [{ user: "tag:gvfx-stranger", errors: ["want: Drop, got: Accept"] }],
@@ -308,7 +308,7 @@ test("Tailscale validates the live policy merged with the platform's", async () 
   expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, live))));
 });
 
-test("headscale has split DNS in its configuration, and is not asked for it", () => {
+test("split DNS is not queried on headscale, which has it in its configuration", () => {
   const own = { ...tailnetEnv, tailnet: { ...tailnetEnv.tailnet, controlServer: "https://headscale.example.com" } };
   const ids = (env: typeof tailnetEnv) => tailnetChecks(env).map(({ id }) => id);
   expect(ids(tailnetEnv).filter((id) => !ids(own).includes(id))).toEqual(["tailnet.split-dns"]);

@@ -22,7 +22,7 @@ afterAll(() => double.close());
 
 const ALL = ["answers", "127.0.0.1.unsealed", "127.0.0.1.version", "127.0.0.1.clock", "token", "mount", "login"];
 
-test.each(ALL)("%s passes against a Vault that is as the environment says", async (id) => {
+test.each(ALL)("%s passes against a Vault that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
@@ -229,7 +229,7 @@ test.each([
   ).toMatchObject({ verdict });
 });
 
-test("a standby is a server that works", () => {
+test("a standby counts as a working server", () => {
   expect(
     sealOutcome("https://100.64.0.21:8200", {
       initialized: true,
@@ -242,19 +242,19 @@ test("a standby is a server that works", () => {
   ).toMatchObject({ verdict: "pass", detail: expect.stringContaining("standby") });
 });
 
-test("what may not be listed is not free", () => {
+test("mounts and logins that cannot be listed are inconclusive", () => {
   expect(mountOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
   expect(loginOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
 
-test("a server's health is asked without the token", async () => {
+test("a server's health is checked without the token", async () => {
   await check("127.0.0.1.unsealed");
   expect(double.requests.map(({ path, headers }) => [path, headers["x-vault-token"]])).toEqual([
     ["/v1/sys/health", undefined],
   ]);
 });
 
-test("each server is asked at its own address, by the name that its certificate carries", async () => {
+test("each server is queried at its own address, with the name in its certificate", async () => {
   const certificates = makeCertificates();
   const secure = await startDouble((request) => vault(state)(request), certificates);
   const env = doubledEnvironment({ vault: secure.url.replace("127.0.0.1", "consul.test") });
@@ -271,7 +271,7 @@ test("each server is asked at its own address, by the name that its certificate 
   await secure.close();
 });
 
-test("nobody there: each server's first check fails, the others were not looked at", async () => {
+test("with no server, each one's first check fails and the others are skipped", async () => {
   const gone = await startDouble(() => ({}));
   await gone.close();
   const env = doubledEnvironment({ vault: gone.url });

@@ -63,7 +63,7 @@ test.each<[string, (s: VultrState) => void, string, RegExp]>([
   expect(await check(id)).toMatchObject({ verdict: "fail", mend: expect.stringMatching(mend) });
 });
 
-test("a region that does not exist fails, and the mend lists those that do", async () => {
+test("an unknown region fails, and the fix lists the valid ones", async () => {
   const elsewhere = { ...env, vultr: { ...env.vultr, region: "xyz" } } as typeof env;
   expect(await check("plan", undefined, elsewhere)).toMatchObject({
     verdict: "fail",
@@ -85,7 +85,7 @@ test("without a key, its check is inconclusive", async () => {
   });
 });
 
-test("that this machine has no way to the internet fails nothing", async () => {
+test("no check fails because this machine lacks internet access", async () => {
   expect(
     await runCheck(env, "vultr.plan", {}, { apis: { vultr: "http://127.0.0.1:1", tailscale: "http://127.0.0.1:1" } }),
   ).toMatchObject({ verdict: "inconclusive", mend: expect.stringContaining("curl https://api.vultr.com/") });

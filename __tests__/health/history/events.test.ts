@@ -38,12 +38,12 @@ const QUIET: NomadHistory = {
 };
 const seen = (past: Partial<NomadHistory>) => listEvents({ ...QUIET, ...past }, EVENING, MORNING);
 
-test("a quiet night has nothing to tell", () => {
+test("a quiet night has no events", () => {
   expect(seen({})).toEqual([]);
   expect(historyText(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
 });
 
-test("a node that was lost: for how long, what stood still, and where it went on", () => {
+test("a lost node: its downtime, the jobs that stopped, and where they resumed", () => {
   const nodes = [
     QUIET.nodes[0],
     {
@@ -71,7 +71,7 @@ test("a node that was lost: for how long, what stood still, and where it went on
   );
 });
 
-test("a task that fails again and again, and what has not come back", () => {
+test("a task that fails repeatedly, and a job that has not recovered", () => {
   const flapping: PastAllocation = {
     ...copy("gvfx-worker", "server-1", 0),
     tasks: [
@@ -92,7 +92,7 @@ test("a task that fails again and again, and what has not come back", () => {
   ]);
 });
 
-test("a task that prepared another one is no copy that ended", () => {
+test("a finished prestart task does not count as a stopped replica", () => {
   const [main] = copy("gvfx-postgres", "server-1", 5).tasks;
   const [prepares] = copy("gvfx-postgres", "server-1", 0, 4).tasks;
   expect(seen({ allocations: [copy("gvfx-postgres", "server-1", 0, undefined, { tasks: [prepares, main] })] })).toEqual(
@@ -100,7 +100,7 @@ test("a task that prepared another one is no copy that ended", () => {
   );
 });
 
-test("deploys: the jobs of one together, one that failed with its reason; what is older is left out", () => {
+test("groups the jobs of one deploy, gives a failed deploy's reason, and omits older ones", () => {
   const deployment = (job: string, seconds: number, status = "successful", why = "") => {
     return { job, version: 3, status, why, at: at(seconds) };
   };
@@ -119,7 +119,7 @@ test("deploys: the jobs of one together, one that failed with its reason; what i
   ]);
 });
 
-test("ten lines are read, and the rest is counted", () => {
+test("shows ten lines, and counts the rest", () => {
   const many = Array.from({ length: 14 }, (_, i) => ({ at: at(i), who: "gvfx-api", what: "deployed" as const }));
   const text = historyText(environment, many, new Date(EVENING), new Date(MORNING)).split("\n");
   expect(text).toHaveLength(12);

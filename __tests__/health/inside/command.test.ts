@@ -42,20 +42,20 @@ async function run(args: readonly string[], more: InsideDependencies = {}): Prom
   return lines;
 }
 
-test("logs of a job come from each of its nodes, with where in front", async () => {
+test("a job's logs come from each of its nodes, prefixed with their source", async () => {
   expect(await run(["logs", "api", "-n", "5", "-f"])).toEqual([
     "server-1/api | server-1 at 100.64.0.11: 'docker' 'logs' '--tail' '5' '--follow' 'api-aaaa'",
     "server-2/api | server-2 at 100.64.0.12: 'docker' 'logs' '--tail' '5' '--follow' 'api-bbbb'",
   ]);
 });
 
-test("logs of a node are a unit's", async () => {
+test("a node's logs come from a systemd unit", async () => {
   expect(await run(["logs", "server-2", "--unit", "consul"])).toEqual([
     "server-2 at 100.64.0.12: 'journalctl' '--no-pager' '--unit' 'consul' '--lines' '100'",
   ]);
 });
 
-test("what failed last comes first, and a node that is gone keeps nothing back of the others", async () => {
+test("the latest failure comes first, and an unreachable node does not block the other nodes' logs", async () => {
   const failed: NomadAllocation = {
     ...allocation("cccc", "server-2"),
     status: "failed",
@@ -76,7 +76,7 @@ test("what failed last comes first, and a node that is gone keeps nothing back o
   expectTranscript("logs", args, { written: lines.join("\n"), status: process.exitCode });
 });
 
-test("what follows on a node ends with the connection, and else with its own status", async () => {
+test("a remote command ends when the connection closes, and otherwise with its own status", async () => {
   const shell = (command: readonly string[]) => {
     const child = spawn("sh", ["-s"], { stdio: ["pipe", "pipe", "inherit"] });
     child.stdin.write(whileConnected(command));
@@ -100,7 +100,7 @@ test("exec goes into a container through its node, and ends with the command's s
   expect(await run(["exec", "server-1", "--", "uptime"])).toEqual(["server-1: uptime"]);
 });
 
-test("what is not there is told with what is", async () => {
+test("an unknown name is reported with the valid ones", async () => {
   for (const [scene, command, ...args] of [
     ["neither a job nor a node", "logs", "nobody"],
     ["nothing of the job runs", "exec", "gvfx-worker", "--", "ls"],

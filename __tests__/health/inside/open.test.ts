@@ -8,11 +8,11 @@ const opened = (...args: string[]): string => {
   return lines.join("\n");
 };
 
-test("names each page with where its token is, and no token", () => {
+test("lists each page and where its token is, and prints no token", () => {
   expectTranscript("open", [], { written: opened(), status: process.exitCode });
 });
 
-test("as exports it is what nomad, consul and vault take", () => {
+test("prints the exports that nomad, consul and vault need", () => {
   expect(opened("--env").split("\n")).toEqual([
     "export NOMAD_ADDR='https://100.64.0.11:4646'",
     "export NOMAD_NAMESPACE='gvfx'",

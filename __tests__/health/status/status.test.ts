@@ -87,7 +87,7 @@ const status = (
     ...moments,
   });
 
-test("all is well when all is, also to a token that may not see Consul's servers", () => {
+test("a healthy platform has no problems, even for a token that cannot see Consul's servers", () => {
   expect(status()).toMatchObject({ problems: [], unasked: [] });
 });
 
@@ -192,7 +192,7 @@ describe("on three existing machines", () => {
   });
 });
 
-test("what one deploy makes is one problem, and nobody misses a gateway that is not deployed", () => {
+test("jobs that one deploy would create are one problem, and an undeployed gateway is not reported as down", () => {
   const jobs = ["gvfx-gateway", "gvfx-api"].map((id) => ({ id, job: undefined, allocations: [] }));
   const nomad = { value: { ...("value" in platform.nomad ? platform.nomad.value : undefined!), jobs } };
   const gateways = [{ node: "server-1", problem: "connection refused" }];
@@ -236,7 +236,7 @@ test("the backup stream is a system job for one of the two app nodes", () => {
   expect(hints([], "down")).toEqual([help.job(id)]);
 });
 
-test("planted: a credential that is missing is no problem of the platform, and no proof that it is well", () => {
+test("planted: a missing credential is neither a platform problem nor proof of health", () => {
   const error = { error: "NOMAD_TOKEN is not set", unasked: true } as const;
   expect(status({ nomad: error }, { backup: error })).toMatchObject({
     problems: [],
@@ -244,7 +244,7 @@ test("planted: a credential that is missing is no problem of the platform, and n
   });
 });
 
-test("without any credential the door still asks what needs none, and names the variables for the rest", async () => {
+test("without credentials it still queries what needs none, and names the variables for the rest", async () => {
   const connection = platformSources(connect(environment, {}, () => ""));
   expect(() => connection.nomad()).toThrow(/^NOMAD_TOKEN /);
   expect(() => connection.lease()).toThrow(MissingCredential);
@@ -257,7 +257,7 @@ test("without any credential the door still asks what needs none, and names the 
   expect(unasked).toMatchObject({ unasked: true });
 });
 
-test("what does not answer is part of the answer", async () => {
+test("an unresponsive system is included in the result", async () => {
   const gone = (): never => {
     throw new Error("connection refused");
   };
@@ -286,7 +286,7 @@ describe("the command", () => {
     return { written: lines.join("\n"), status: process.exitCode };
   };
 
-  test("tells a platform on one screen, and ends with 0 when all is well, and else with 1", async () => {
+  test("fits one screen, and exits with 0 when healthy and 1 otherwise", async () => {
     const api = { id: "gvfx-api", version: 3 };
     const jobs: readonly JobSeen[] = [
       {
@@ -307,7 +307,7 @@ describe("the command", () => {
     expectTranscript("status", [], await run(status({ nomad }, { backup: late })));
   });
 
-  test("ends with 1 and the command that helps, or with 3 where something was not asked", async () => {
+  test("exits with 1 and the fix, or with 3 when something was not checked", async () => {
     const sealed = status({ vault: { value: { initialized: true, sealed: true } } });
     expectTranscript("status", [], await run(sealed), [], "sealed");
     const part = status({ lease: { error: "CONSUL_HTTP_TOKEN is not set", unasked: true } });
@@ -390,7 +390,7 @@ describe("the command", () => {
     });
   });
 
-  test("tells what happened, instead of how it is", async () => {
+  test("shows the history instead of the current state", async () => {
     const lines: string[] = [];
     const at = Date.now() - 60_000;
     const deployment = { job: "gvfx-api", version: 3, status: "successful", why: "", at };

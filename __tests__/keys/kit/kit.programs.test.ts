@@ -90,7 +90,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await new NomadVariables(as("management").nomad("management")).create(LEDGER_ENTRY, { entry: "finished" });
   });
 
-  test("it fills an empty cluster, and lets nobody trade", async () => {
+  test("it fills an empty cluster, and leaves trading disabled", async () => {
     await gvfxSecrets(env, ["put", "BACKUP_KEY", "--file", "-", "--overwrite"], {
       variables: variablesOf("operator"),
       readInput: () => "the next backup key",
@@ -136,7 +136,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect((await status()).changed.slice(2)).toEqual(["secrets", "cutover ledger"]);
   });
 
-  test("a passphrase is asked twice, and only the right one opens it", async () => {
+  test("the passphrase is prompted for twice, and only the right one opens the kit", async () => {
     const typed = (...answers: string[]) => ({ prompt: async () => answers.shift()! });
     for (const answers of [["short"], [PASSPHRASE, "correct horse battery"]])
       expect(await kit(["create", "../kit.age"], "operator", typed(...answers))).toMatchObject({ status: 1 });

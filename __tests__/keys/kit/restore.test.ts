@@ -101,7 +101,7 @@ describe("bad input", () => {
     await expect(open(whole)).rejects.toEqual(problem("kit-damaged"));
   });
 
-  test("another identity", async () => {
+  test("a wrong identity does not open the kit", async () => {
     put("../key.txt", await (await import("age-encryption")).generateIdentity());
     expectTranscript("kit restore", OPEN, await restore(), [], "another identity");
     expect(readdirSync(".")).toEqual([]);

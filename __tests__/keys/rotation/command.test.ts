@@ -59,8 +59,8 @@ const [second, third] = [
 const stepsOf = (key: "authority" | "gossipKey") =>
   deployer.applies.map(({ rotation }) => [rotation[key].accepted.join("+"), rotation[key].used]);
 
-describe("authority and gossip key", () => {
-  test("three deploys: accepted, used, alone; both keys in the same ones", async () => {
+describe("CA and gossip key", () => {
+  test("takes three deploys (accept, use, remove the old), which rotate both keys together", async () => {
     await scene("", "authority", "gossip-key", ...CONFIRMED);
     for (const key of ["authority", "gossipKey"] as const)
       expect(stepsOf(key)).toEqual([
@@ -71,7 +71,7 @@ describe("authority and gossip key", () => {
     expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, authority: second, gossipKey: second });
   });
 
-  test("one alone leaves the other as it is", async () => {
+  test("rotating one leaves the other unchanged", async () => {
     await rotate("gossip-key", ...CONFIRMED);
     expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, gossipKey: second });
   });
@@ -81,7 +81,7 @@ describe("authority and gossip key", () => {
     ["broken off in the second deploy", 1],
     // The rotation file does not record this failure, so the message tells the operator to deploy.
     ["broken off in the last deploy", 2],
-  ])("%s, the same command comes to the same end, and repeats no step", async (title, failAt) => {
+  ])("%s, the same command reaches the same result, and repeats no step", async (title, failAt) => {
     deployer.failAt = failAt;
     expect(await rotate("authority", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene(title, "authority", ...CONFIRMED);
@@ -100,20 +100,20 @@ describe("authority and gossip key", () => {
     expect(file.rotation.authority).toEqual(third);
   });
 
-  test("planted: other changes of foundation are not deployed with it", async () => {
+  test("planted: other changes to foundation are not deployed with it", async () => {
     deployer.pending = true;
     await scene("other changes of foundation", "authority", ...CONFIRMED);
     expect([deployer.applies, file.rotation]).toEqual([[], FIRST_GENERATIONS]);
   });
 
-  test("planted: another rotation that is under way is brought to its end first", async () => {
+  test("planted: another rotation in progress must be finished first", async () => {
     deployer.failAt = 1;
     expect(await rotate("authority", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene("another rotation that is under way", "gossip-key", ...CONFIRMED);
     await scene("which are in use");
   });
 
-  test("--write-only does a step in the file, and deploys nothing", async () => {
+  test("--write-only records a step in the file, and deploys nothing", async () => {
     await scene("a step in the file", "authority", "--write-only");
     await rotate("authority", "--write-only");
     await rotate("authority", "--write-only");
@@ -123,7 +123,7 @@ describe("authority and gossip key", () => {
 });
 
 describe("the management token", () => {
-  test("the new one is known before all else is planned with it, and the old one is void", async () => {
+  test("the new token is registered before the rest is planned with it, and the old one is revoked", async () => {
     await scene("the management token", "management-token", ...CONFIRMED);
     expect(deployer.applies.map(({ options }) => options.targets?.length ?? 0)).toEqual([2, 0]);
     // The first "close" cleans up after a run that may have been killed.
@@ -137,7 +137,7 @@ describe("the management token", () => {
   test.each([
     ["its first deploy broken off", 0],
     ["its second deploy broken off", 1],
-  ])("%s, the same command goes on, and Nomad is not left open", async (title, failAt) => {
+  ])("%s, the same command resumes, and Nomad's ACL bootstrap is not left open", async (title, failAt) => {
     deployer.failAt = failAt;
     expect(await rotate("management-token", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     expect(nomad.opened).toBe(false);
@@ -145,7 +145,7 @@ describe("the management token", () => {
     expect([[...nomad.tokens], file.rotation.managementToken]).toEqual([["secret-2"], 2]);
   });
 
-  test("planted: Nomad that refuses keeps the old one", async () => {
+  test("planted: the old token stays when Nomad refuses the new one", async () => {
     nomad.refuses = true;
     const refused = await rotate("management-token", ...CONFIRMED);
     expect(refused).toMatchObject({ status: 1, complained: expect.stringContaining("turned on before") });
@@ -157,7 +157,7 @@ describe("the management token", () => {
   });
 });
 
-test("an interrupt ends it between two steps, and the same command goes on", async () => {
+test("an interrupt stops it between two steps, and the same command resumes", async () => {
   const apply = deployer.apply.bind(deployer);
   deployer.apply = async (...args) => {
     await apply(...args);
@@ -170,7 +170,7 @@ test("an interrupt ends it between two steps, and the same command goes on", asy
   expect(file.rotation.authority).toEqual(second);
 });
 
-test("planted: by pull requests, an authority's file that is stale stops the step that would use the next one", async () => {
+test("planted: with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
   await rotate("authority", "--write-only");
   authorityIsStale = true;
   await scene("a stale CA file", "authority", "--write-only");
@@ -178,7 +178,7 @@ test("planted: by pull requests, an authority's file that is stale stops the ste
 });
 
 describe("certificates and tokens", () => {
-  test("certificates: keys of the nodes are made anew, never the authority's", async () => {
+  test("certificates: the nodes' keys are regenerated, never the CA's", async () => {
     await scene("certificates", "certificates", ...CONFIRMED);
     expect(deployer.applies).toMatchObject([
       {
@@ -220,19 +220,19 @@ describe("certificates and tokens", () => {
     expect(deployer.applies).toEqual([]);
   });
 
-  test("planted: other changes of the stack are not deployed with it", async () => {
+  test("planted: other changes to the stack are not deployed with it", async () => {
     deployer.pending = true;
     await scene("other changes of the stack", "deployer", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);
   });
 });
 
-test("outside of a lab the environment's name is asked for", async () => {
+test("outside a lab, the environment's name must be confirmed", async () => {
   await scene("unconfirmed", "certificates");
   await scene("another environment's name", "certificates", "--confirm", "staging");
   expect(deployer.applies).toEqual([]);
 });
 
-test("what is no key is named with those that there are", async () => {
+test("an unknown key is reported with the valid ones", async () => {
   await expect(rotate("vault")).rejects.toThrow("certificates, authority, gossip-key, management-token, deployer");
 });

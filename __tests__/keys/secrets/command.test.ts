@@ -50,12 +50,12 @@ const required = SECRETS.filter(
   (secret) => secret.required || ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"].includes(secret.field),
 ).map(({ field }) => field);
 
-test("an empty Vault: every job that cannot start is named, with what it lacks and the command that brings it", async () => {
+test("with an empty Vault, lists every job that cannot start, its missing secrets and the command that adds them", async () => {
   expect(await scene("", ["check"])).toBe(1);
   expect(vault.writes).toEqual([]);
 });
 
-test("init without a terminal makes all that can be made, and says what only a person has", async () => {
+test("init without a terminal generates what it can, and lists the secrets that the operator must supply", async () => {
   expect(await scene("", ["init"])).toBe(1);
   for (const { field, origin } of SECRETS)
     if (required.includes(field))
@@ -64,7 +64,7 @@ test("init without a terminal makes all that can be made, and says what only a p
   expect(vault.paths.get("app/worker")).toEqual({ fields: {}, version: 1 });
 });
 
-test("what follows from others is made of them", async () => {
+test("derived secrets are built from their sources", async () => {
   await gvfxSecrets(["init"]);
   expect(vault.field("TIMESCALE_URL")).toBe(
     `postgres://gvfx:${vault.field("APP_DB_PASSWORD")}@gvfx-postgres.service.consul:5432/gvfx`,
@@ -74,7 +74,7 @@ test("what follows from others is made of them", async () => {
   ).toBe(environment.dataPlane.convexInstance);
 });
 
-test("init on a terminal asks for what only a person has, unseen, and then everything is there; again it asks and writes nothing", async () => {
+test("init on a terminal prompts without echo for the remaining secrets; a second run prompts for and writes nothing", async () => {
   const questions: string[] = [];
   const prompt = async (message: string) => {
     questions.push(message);
@@ -88,7 +88,7 @@ test("init on a terminal asks for what only a person has, unseen, and then every
   expect([vault.writes.length, questions.length]).toEqual([writes, OPERATORS.length]);
 });
 
-test("init leaves what is there, and every other field of a path", async () => {
+test("init keeps existing values, and every other field of a path", async () => {
   vault.paths.set("app/trading", { fields: { BINGX_API_KEY: "kept-by-init" }, version: 7 });
   vault.paths.set("data/postgres-app", {
     fields: { APP_DB_PASSWORD: "also-kept-by-init", "of somebody else": "not-ours-at-all" },
@@ -116,7 +116,7 @@ test("init writes nothing while a path is soft-deleted, check advises undelete, 
   expect(vault.field("BACKUP_KEY")).toBe("own-key");
 });
 
-test("what was destroyed is made again, and so is a path that nothing is required in", async () => {
+test("a destroyed secret is regenerated, and so is a path without required fields", async () => {
   const deleted = { fields: {}, version: 4, deleted: true, destroyed: true };
   for (const path of ["data/postgres", "app/worker"]) vault.paths.set(path, deleted);
   await gvfxSecrets(["init"]);
@@ -124,7 +124,7 @@ test("what was destroyed is made again, and so is a path that nothing is require
   expect(vault.paths.get("app/worker")).toEqual({ fields: {}, version: 5 });
 });
 
-test("a password that an operator chose is encoded where it goes into an address", async () => {
+test("a password that an operator chose is encoded inside a URL", async () => {
   await gvfxSecrets(["init"]);
   await gvfxSecrets(["put", "APP_DB_PASSWORD", "--overwrite", "--file", "-"], { readInput: () => "p@ss/w:rd" });
   expect(vault.field("TIMESCALE_URL")).toContain(":p%40ss%2Fw%3Ard@");
@@ -150,7 +150,7 @@ test("check passes without the registry's credentials, which nothing reads from 
   expect((await gvfxSecrets(["check"])).status).toBe(0);
 });
 
-test("a value that follows from a changed secret is stale, and init makes it anew", async () => {
+test("a value derived from a changed secret is stale, and init regenerates it", async () => {
   await gvfxSecrets(["init"], { prompt: async () => "given-value" });
   const { version } = vault.paths.get("data/postgres-app")!;
   vault.paths.set("data/postgres-app", { fields: { APP_DB_PASSWORD: "changed-by-hand" }, version: version + 1 });
@@ -159,7 +159,7 @@ test("a value that follows from a changed secret is stale, and init makes it ane
   expect(vault.field("TIMESCALE_URL")).toContain("changed-by-hand");
 });
 
-test("init takes the app's secrets, and those that only a person has, from legacy's .env; it keeps existing ones, and ignores legacy's data plane", async () => {
+test("init imports the app's and the operator-supplied secrets from legacy's .env; it keeps existing ones, and ignores legacy's data plane", async () => {
   await gvfxSecrets(["put", "BINGX_API_KEY", "--file", "-"], { readInput: () => "in-vault-before" });
   const legacy = [
     "API_TOKEN=of-legacys-callers",
@@ -183,7 +183,7 @@ test("init takes the app's secrets, and those that only a person has, from legac
 describe("put", () => {
   const put = (args: readonly string[], io: SecretsDependencies = {}) => gvfxSecrets(["put", ...args], io);
 
-  test("asks, unseen", async () => {
+  test("prompts without echo", async () => {
     expect((await put(["ALERT_TOKEN"], { prompt: async () => "typed-unseen" })).status).toBe(0);
     expect(vault.field("ALERT_TOKEN")).toBe("typed-unseen");
   });
@@ -193,7 +193,7 @@ describe("put", () => {
     expect(vault.field("ALERT_TOKEN")).toBe("from-a-file");
   });
 
-  test("takes it from another Vault, by the same field name or another", async () => {
+  test("copies from another Vault, under the same field name or another", async () => {
     const otherVault = () => ({
       readFields: async (path: string) =>
         path === "secret/trading/bingx" ? { BINGX_API_KEY: "from-another-vault", key: "by-another-name" } : undefined,
@@ -222,7 +222,7 @@ describe("put", () => {
     expect(vault.field("BINGX_SECRET_KEY")).toBeUndefined();
   });
 
-  test("writes also what follows from it", async () => {
+  test("also writes the derived secrets", async () => {
     await scene("", ["put", "APP_DB_PASSWORD", "--file", "-"], { readInput: () => "of-the-app" });
     expect(vault.field("TIMESCALE_URL")).toContain("of-the-app");
   });
@@ -240,7 +240,7 @@ describe("put", () => {
     expect([await scene(title, ["put", ...args], { readInput: () => "\n" }), vault.writes]).toEqual([2, []]);
   });
 
-  test("a value that is there is replaced only when told so", async () => {
+  test("replaces an existing value only on request", async () => {
     vault.paths.set("ops/alert", { fields: { ALERT_TOKEN: "the-one-before" }, version: 1 });
     const status = await scene("a value that is there", ["put", "ALERT_TOKEN"], {
       prompt: async () => "the-one-after",
@@ -269,7 +269,7 @@ test("a put that fails between two paths has stored the source, from which init 
   expect(vault.field("TIMESCALE_URL")).toContain("the-new-password");
 });
 
-test("what the token may not read is said, and never written over", async () => {
+test("a path that the token may not read is reported, and never overwritten", async () => {
   for (const { path } of SECRETS) vault.unreadable.add(path);
   expect((await gvfxSecrets(["check"])).status).toBe(2);
   await scene("what the token may not read", ["put", "ALERT_TOKEN"], { prompt: async () => "over-the-unknown" });

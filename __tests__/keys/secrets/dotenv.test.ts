@@ -74,7 +74,7 @@ test.each<[string, string | Buffer]>([
 });
 
 test.each(["exchange account", "- PORT: 8787", "two words=x"])(
-  "a line that is none is named, by its number alone, and takes no other with it: %s",
+  "a malformed line is reported only by its number, and affects no other line: %s",
   async (stray) => {
     const content = `${stray}\n\nBINGX_API_KEY=bingx-1\n\n${stray}\nAPI_TOKEN=legacy-token-1\n`;
     expect(await init(content, "lines that are none")).toMatchObject({ token: "legacy-token-1", key: "bingx-1" });
@@ -94,10 +94,10 @@ test.each<[string, string | Buffer]>([
   expect(await init(content, scene)).toMatchObject({ writes: 0 });
 });
 
-test("what came from the file is said, and a token that it lacks is made", async () => {
+test("reports the secrets imported from the file, and generates a missing token", async () => {
   expect((await init("BINGX_API_KEY=bingx-1\n", "a file that lacks the token")).token).toMatch(/^\w{20,}/);
 });
 
-test("of a value that is set twice the last one counts, as for the processes, and that is said", async () => {
+test("the last of two assignments wins, as it does for the processes, and the duplicate is reported", async () => {
   expect((await init("API_TOKEN=one\nAPI_TOKEN=other\n", "a value that is set twice")).token).toBe("other");
 });

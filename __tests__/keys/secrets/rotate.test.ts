@@ -71,7 +71,7 @@ async function scene(title: string, args: readonly string[], io?: SecretsDepende
 const order = (): string[] => [...new Set(jobs.stopped.map((id) => id.replace(/-\d+$/, "")))];
 
 test.each(ROTATABLE.map(({ field }) => field))(
-  "%s: another value, and exactly its readers are restarted",
+  "%s gets a new value, and exactly its readers are restarted",
   async (field) => {
     const before = new Map(SECRETS.map((secret) => [secret.field, vault.field(secret.field)]));
     const said = await gvfxSecrets(["rotate", field], { prompt: async () => "a new value" });
@@ -88,14 +88,14 @@ test.each(ROTATABLE.map(({ field }) => field))(
   },
 );
 
-test("one copy at a time, so there is always another one; who gives a password before who takes it, and the worker last", async () => {
+test("restarts one replica at a time, a password's server before its clients, and the worker last", async () => {
   await scene("", ["rotate", "APP_DB_PASSWORD"]);
   expect(order()).toEqual(["gvfx-postgres", "gvfx-api", "gvfx-worker"]);
   expect(jobs.fewest.get(JOBS.api)).toBe(1);
   expect(vault.field("TIMESCALE_URL")).toContain(vault.field("APP_DB_PASSWORD"));
 });
 
-test("of jobs that know each other by one secret, one copy each in turn", async () => {
+test("jobs that share a secret restart alternately, one replica each", async () => {
   await gvfxSecrets(["rotate", "API_TOKEN"]);
   expect(jobs.stopped.map((id) => id.replace(/-\d+$/, ""))).toEqual([
     "gvfx-api",
@@ -106,7 +106,7 @@ test("of jobs that know each other by one secret, one copy each in turn", async 
   ]);
 });
 
-test("several at once are written, and their readers restarted, once", async () => {
+test("several secrets are written, and their readers restarted, only once", async () => {
   await gvfxSecrets(["rotate", "BINGX_API_KEY", "BINGX_SECRET_KEY"], { prompt: async (message) => `new ${message}` });
   expect(jobs.stopped).toHaveLength(3);
   expect([vault.field("BINGX_API_KEY"), vault.field("BINGX_SECRET_KEY")]).toEqual([
@@ -115,7 +115,7 @@ test("several at once are written, and their readers restarted, once", async () 
   ]);
 });
 
-test("several that no program can make come from one file, with comments and quotes; of what can be made its value is taken too", async () => {
+test("reads several secrets from one file with comments and quotes, including one that could be generated", async () => {
   const file =
     "# of the exchange\nBINGX_API_KEY=from-file-1\nexport BINGX_SECRET_KEY='from file 2'\nAPI_TOKEN=from-file-3\nPORT=8787\n";
   expect(
@@ -145,14 +145,14 @@ test.each([
   expect([status, jobs.stopped, vault.values()]).toEqual([2, [], before]);
 });
 
-test("what follows from a secret is made anew with it", async () => {
+test("derived secrets are regenerated with their source", async () => {
   await gvfxSecrets(["rotate", "INSTANCE_SECRET"]);
   expect(
     decryptAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,
   ).toBe(environment.dataPlane.convexInstance);
 });
 
-test("the backups' key: the one before stays beside it, and a backup is made with the new one at once", async () => {
+test("the backup key: the previous one is kept, and a backup with the new one runs immediately", async () => {
   const before = vault.field("BACKUP_KEY")!;
   await scene("the backups' key", ["rotate", "BACKUP_KEY"]);
   const second = vault.field("BACKUP_KEY")!;
@@ -168,7 +168,7 @@ test("the backups' key: the one before stays beside it, and a backup is made wit
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE.split("\n")).toHaveLength(5);
 });
 
-test("planted: a copy that does not become well stops the rest, and what is left is named with the command that goes on", async () => {
+test("planted: a replica that stays unhealthy stops the rest, which is listed with the command that resumes", async () => {
   jobs.broken = JOBS.api;
   expect([await scene("a copy that does not become well", ["rotate", "API_TOKEN"]), order()]).toEqual([
     2,
@@ -183,7 +183,7 @@ test("planted: a copy that does not become well stops the rest, and what is left
   await scene("", ["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"]);
 });
 
-test("interrupted: the restart under way comes to its end, no other begins, and what is left is named with the command that goes on", async () => {
+test("an interrupt lets the current restart finish, starts no other, and lists the rest with the command that resumes", async () => {
   const stop = jobs.stop.bind(jobs);
   jobs.stop = async (id) => {
     await stop(id);
@@ -194,7 +194,7 @@ test("interrupted: the restart under way comes to its end, no other begins, and 
   expect((await gvfxSecrets(["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"])).status).toBe(0);
 });
 
-test("planted: interrupted while it still looks, nothing is written", async () => {
+test("planted: an interrupt during the checks writes nothing", async () => {
   const before = vault.values();
   const copies = jobs.copies.bind(jobs);
   jobs.copies = (job) => {
@@ -205,7 +205,7 @@ test("planted: interrupted while it still looks, nothing is written", async () =
   expect([status, vault.values(), jobs.stopped]).toEqual([130, before, []]);
 });
 
-test("planted: interrupted in the last restart, the backups' key is not changed unasked", async () => {
+test("planted: an interrupt during the last restart leaves the backup key unchanged", async () => {
   jobs.copiesOf.delete(JOBS.frontend);
   jobs.copiesOf.delete(JOBS.guardian);
   jobs.copiesOf.set(JOBS.api, [{ id: "gvfx-api-80", wellAt: 0 }]);
@@ -225,7 +225,7 @@ test.each<[string, readonly string[], string]>([
     "BACKUP_KEY=kept-in-a-safe\nBINGX_API_KEY=x\n",
   ],
   ["a value of the data plane's in a file", ["rotate", "APP_DB_PASSWORD", "--file", "-"], "p@ss/1"],
-])("planted: %s is refused, and not passed over", async (title, args, input) => {
+])("planted: %s is refused, not skipped", async (title, args, input) => {
   const before = vault.values();
   const status = await scene(title, args, { readInput: () => input });
   expect([status, vault.values(), jobs.stopped]).toEqual([2, before, []]);
@@ -242,14 +242,14 @@ test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comm
   },
 );
 
-test("planted: beside a copy that is not well nothing is written or restarted", async () => {
+test("planted: nothing is written or restarted while a replica is unhealthy", async () => {
   jobs.copiesOf.get(JOBS.frontend)![0].wellAt = Infinity;
   const before = vault.field("API_TOKEN");
   const status = await scene("with an unhealthy replica", ["rotate", "API_TOKEN"]);
   expect([status, jobs.stopped, vault.field("API_TOKEN")]).toEqual([2, [], before]);
 });
 
-test("planted: a copy that Nomad has not placed, or that does not run, is one that is not well", async () => {
+test("planted: a replica that is unplaced or not running counts as unhealthy", async () => {
   jobs.copiesOf.set(JOBS.api, [
     { id: "gvfx-api-1", wellAt: 0 },
     { id: "", wellAt: Infinity },
@@ -258,7 +258,7 @@ test("planted: a copy that Nomad has not placed, or that does not run, is one th
   expect(jobs.stopped).toEqual([]);
 });
 
-test("planted: readers of what follows from a secret are looked at too", async () => {
+test("planted: readers of derived secrets are checked too", async () => {
   jobs.copiesOf.get(JOBS.worker)![0].wellAt = Infinity;
   const before = vault.field("APP_DB_PASSWORD");
   await scene("readers of what follows from a secret", ["rotate", "APP_DB_PASSWORD"]);
@@ -271,7 +271,7 @@ test("planted: while a backup runs its key stays", async () => {
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE).toBeUndefined();
 });
 
-test("planted: the lease that nobody takes is no hand-over", async () => {
+test("planted: a lease that no worker acquires does not count as a handover", async () => {
   jobs.stop = async (id) => {
     jobs.stopped.push(id);
     jobs.copiesOf.set(JOBS.worker, [{ id: "gvfx-worker-99", wellAt: 0 }]);
@@ -280,13 +280,13 @@ test("planted: the lease that nobody takes is no hand-over", async () => {
   await scene("the lease that nobody takes", ["restart", JOBS.worker]);
 });
 
-test("while legacy has the lease, Nomad's worker that stands by is restarted all the same", async () => {
+test("while legacy has the lease, Nomad's standby worker is still restarted", async () => {
   jobs.holder = undefined;
   expect((await gvfxSecrets(["restart", JOBS.worker])).status).toBe(0);
   expect(order()).toEqual([JOBS.worker]);
 });
 
-test("what cannot be rotated is said, all at once, and nothing is done", async () => {
+test("reports all secrets that cannot be rotated at once, and changes nothing", async () => {
   await scene("what cannot be rotated", ["rotate", "TIMESCALE_URL", "AWS_ACCESS_KEY_ID", "NO_SUCH_THING"]);
   await scene("no such job", ["restart", "gvfx-nothing"]);
   expect(jobs.stopped).toEqual([]);

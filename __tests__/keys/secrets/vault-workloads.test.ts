@@ -24,7 +24,7 @@ test("one KV version 2 mount, which is not destroyed", () => {
   ).toEqual({ prevent_destroy: false });
 });
 
-test("the login fetches keys by the name of every healthy server, trusts Nomad's authority, and has no default role", () => {
+test("the login fetches keys through the DNS name of the healthy servers, trusts Nomad's CA, and has no default role", () => {
   const login = named(resource, "vault_jwt_auth_backend", "jwt-nomad", "path");
   expect(login).toMatchObject({
     type: "jwt",
@@ -77,7 +77,7 @@ test.each(JOB_KEYS)("the tasks of %s name the role of their own job, and read wh
 });
 
 describe("nothing beyond the catalog", () => {
-  test("as it is, in production and in staging", () => {
+  test("holds for the unmodified production and staging", () => {
     expect(vaultBreaches(resource, EXPECTED)).toEqual([]);
     expect(
       vaultBreaches(synthesize(staging).resource, {

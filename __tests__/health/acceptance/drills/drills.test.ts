@@ -29,7 +29,7 @@ async function scene(title: string, name: string): Promise<void> {
 }
 
 describe("failover", () => {
-  test("the spare node is emptied, then the worker's; everything runs on the other one and comes back, and users notice nothing", async () => {
+  test("drains the spare node, then the worker's; everything moves to the other node and returns, and users notice nothing", async () => {
     const outcome = await failover(world, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.checks.map(({ id }) => id)).toEqual([
@@ -49,7 +49,7 @@ describe("failover", () => {
     ]);
   });
 
-  test("planted: a copy that stays, a user who is refused, a worker that is away for long", async () => {
+  test("planted: a replica that does not move, a refused request, a long worker outage", async () => {
     world.planted.stays = JOBS.frontend;
     expect(wrong(await failover(world, silent, never))).toMatchObject({
       drained: expect.stringMatching(`${JOBS.frontend}.*server-2`),
@@ -64,7 +64,7 @@ describe("failover", () => {
     expect(wrong(await failover(world, silent, never))).toEqual({ gap: expect.stringMatching(/9000 ms.*6000 ms/) });
   });
 
-  test("nothing is begun while something is not well before", async () => {
+  test("does not start while something is unhealthy", async () => {
     world.worker = undefined;
     await scene("while nobody holds the lease", "failover");
     expect(world.said).toEqual([]);
@@ -75,7 +75,7 @@ describe("failover", () => {
     expect([world.said, [...world.closed]]).toEqual([[], []]);
   });
 
-  test("planted: interrupted in the middle, it leaves no node closed", async () => {
+  test("planted: an interrupt midway leaves no node ineligible", async () => {
     const stop = new AbortController();
     await expect(failover(world, () => stop.abort(), stop.signal)).rejects.toThrow();
     expect([[...world.closed], world.said]).toEqual([[], ["opened server-1", "opened server-2"]]);
@@ -83,7 +83,7 @@ describe("failover", () => {
 });
 
 describe("data-plane", () => {
-  test("each is restarted once, reads and writes go on, and everything acknowledged is there; its own files are gone after", async () => {
+  test("each job restarts once, reads and writes continue, no acknowledged write is lost, and the drill's files are removed", async () => {
     const outcome = await dataPlane(world, "artefact", silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(world.said).toEqual([JOBS.postgres, JOBS.objectstore, JOBS.convex].map((job) => `restarted ${job}`));
@@ -109,7 +109,7 @@ describe("data-plane", () => {
     });
   });
 
-  test("planted: what does not come back is a failure after its bound, not a wait for ever", async () => {
+  test("planted: a job that does not recover fails after its timeout", async () => {
     world.planted.neverBack = true;
     await expect(dataPlane(world, "artefact", silent, never)).rejects.toThrow("Convex answered 503");
     expect(world.time).toBeGreaterThan(120_000);
@@ -117,14 +117,14 @@ describe("data-plane", () => {
 });
 
 describe("inference", () => {
-  test("the lost node's training fails where its caller sees it, the other ends, inference goes on, and the copy comes back", async () => {
+  test("the lost node's training fails visibly, the other finishes, inference continues, and the replica returns", async () => {
     const outcome = await inference(world, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.figures).toEqual([expect.objectContaining({ unit: "ms", atMost: 10_000 })]);
     expect([...world.dead]).toEqual([]);
   });
 
-  test("planted: a training that was repeated, one that nobody ended well, an inference that stays away", async () => {
+  test("planted: a repeated training, two failed trainings, a missing inference replica", async () => {
     world.planted.repeats = true;
     await scene("a training that was repeated", "inference");
     world = new FakeWorld();
@@ -139,7 +139,7 @@ describe("inference", () => {
   });
 });
 
-test("what each says that goes well", async () => {
+test("the output of each passing drill matches its transcript", async () => {
   for (const name of ["failover", "data-plane", "inference"]) {
     world = new FakeWorld();
     await scene("", name);
