@@ -1,5 +1,6 @@
 /** Finds the workers in a machine's process list, and counts their connections to the exchange. */
 import { isIP } from "node:net";
+import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoted } from "../../../../contracts/shell";
 import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
 import { PROCESS_FUNCTIONS, isDescendant, parseParents } from "../../../systems/legacy/processes";
@@ -14,21 +15,12 @@ import type { WorkerProcess } from "../world";
  */
 export function writersScript(exchange: readonly string[]): string {
   const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoted(host)}`);
-  return `${PROCESS_FUNCTIONS}
-sockets() {
-  exchange=$({ ${[...lookups, ":"].join("; ")}; } 2>/dev/null)
-  if [ -n "$exchange" ] && peers=$(peers_of "$1" 2>/dev/null); then printf '%s\\n' "$peers" | grep -cxF "$exchange"; else echo '?'; fi
-}
-list_parents
-matching ${PROGRAMS.worker} | while read -r pid args; do
-  # The lease's own program names the worker in its arguments, and so does what it starts on the way.
-  case "$args" in *${LEASE_PROGRAM}*) continue ;; *bun\\ * | *node\\ * | bun* | node*) ;; *) continue ;; esac
-  allocation='?'
-  if variables=$(environment_of "$pid" 2>/dev/null); then allocation=$(printf '%s\\n' "$variables" | sed -n 's/^NOMAD_ALLOC_ID=//p' | head -n 1); fi
-  count=$(sockets "$pid")
-  # It may have ended since it was listed.
-  if args_of "$pid" >/dev/null; then echo "worker $pid \${allocation:--} $count"; fi
-done`;
+  const script = loadShellScript("scripts/migration/cutover/world/list-workers.sh", {
+    PRINT_EXCHANGE_ADDRESSES: [...lookups, ":"].join("; "),
+    WORKER_PROGRAM: PROGRAMS.worker,
+    LEASE_PROGRAM,
+  });
+  return `${PROCESS_FUNCTIONS}\n${script.trimEnd()}`;
 }
 
 /**
