@@ -7,6 +7,9 @@ import { hostOf, mayReach, namesOfDevices, portOf } from "./may-reach";
 import { accessGrants, witnessIsExit } from "./access-grants";
 import { accessTests } from "./access-tests";
 import { isAddress, unique } from "./selectors";
+import { derivedTags, legacyHasOwnHost, legacyIsTagged, tailnetTags } from "./tags";
+
+export { legacyHasOwnHost, legacyIsTagged, tailnetTags };
 
 /** An environment whose network is a tailnet. */
 export type TailnetEnvironment = Environment & { readonly tailnet: Extract<Environment["tailnet"], { enabled: true }> };
@@ -112,24 +115,6 @@ export function deviceName({ tailnet }: TailnetEnvironment, { tailnetName }: Pic
   return tailnet.controlServer ? tailnetName.split(".")[0] : tailnetName;
 }
 
-/** Returns the tags by role: those set in `tailnet.tags`, and `tag:<prefix>-<role>` for the rest. */
-export function tailnetTags(environment: TailnetEnvironment): TailnetTags {
-  return { ...derivedTags(environment), ...environment.tailnet.tags };
-}
-
-function derivedTags({ tailnet: { tagPrefix } }: TailnetEnvironment): TailnetTags {
-  const tag = (role: string): string => `tag:${tagPrefix}-${role}`;
-  return {
-    server: tag("server"),
-    client: tag("app"),
-    app: tag("app"),
-    db: tag("db"),
-    witness: tag("witness"),
-    legacy: tag("legacy"),
-    stranger: tag("stranger"),
-  };
-}
-
 /** Returns an app node's tags. Every app node is also a Nomad server, and the data node also has the `db` tag. */
 export function appNodeTags(environment: TailnetEnvironment, node: Pick<AppNode, "name">): string[] {
   const tags = tailnetTags(environment);
@@ -139,19 +124,6 @@ export function appNodeTags(environment: TailnetEnvironment, node: Pick<AppNode,
 export function witnessTags(environment: TailnetEnvironment): string[] {
   const tags = tailnetTags(environment);
   return [tags.server, tags.witness];
-}
-
-/** Returns whether the legacy processes run on a machine other than the nodes. */
-export function legacyHasOwnHost({ legacy }: Pick<Environment, "legacy">): boolean {
-  return legacy.host.node === undefined;
-}
-
-/**
- * Returns whether the policy identifies the legacy host by its own tag, rather than by its address or as one of the
- * nodes.
- */
-export function legacyIsTagged(environment: TailnetEnvironment): boolean {
-  return legacyHasOwnHost(environment) && environment.tailnet.legacyIdentity !== "user";
 }
 
 /** Returns the platform's part of the tailnet policy. */
