@@ -56,7 +56,6 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     const intercept = `case " $* " in *" restore "* | *" dump "*) [ -e ${at("reads")} ] || { ${beforeRead}; }; echo "$*" >>${at("reads")} ;; esac`;
     writeFileSync(at("programs/restic"), `#!/bin/sh\n${intercept}\nexec ${restic} "$@"\n`, { mode: 0o755 });
     const env = { PATH: `${at("programs")}:${process.env.PATH}`, DOCKER_DOUBLE: at("engine") };
-    // Other test files check /dev/shm for leftover secrets while this one runs.
     writeFileSync(at("script.sh"), script.replace(SECRETS_PREFIX, at("secrets.")));
     const [program, ...args] = [...prefix, "sh", at("script.sh")];
     const { status, stdout, stderr } = spawnSync(program, args, { env, timeout: 150_000 });

@@ -45,10 +45,6 @@ let running: string[];
 let backupRuns: string[];
 /** Jobs that are stopped. */
 let stopped: Set<string>;
-/** Another run on this machine may have its own; those of owner.programs.test.ts, which come and go, end in "abcdef". */
-const secretFolders = (): string[] =>
-  readdirSync("/dev/shm").filter((name) => name.startsWith("gvfx-restore.") && !name.endsWith(".abcdef"));
-let secretsBefore: string[];
 /** Each command happens at a moment of its own. */
 let commands = 0;
 const root = (node: string): string => join(folder, node);
@@ -64,6 +60,7 @@ const root = (node: string): string => join(folder, node);
     for (const [name, double] of [
       ["docker", "docker.mjs"],
       ["mc", "mc.sh"],
+      ["mktemp", "mktemp.sh"],
       ["ssh", "ssh.sh"],
     ])
       symlinkSync(join(__dirname, "doubles", double), join(programs, name));
@@ -104,7 +101,6 @@ const root = (node: string): string => join(folder, node);
     running.length = 0;
     backupRuns = [];
     stopped = new Set();
-    secretsBefore = secretFolders();
   });
   afterEach(() => {
     process.exitCode = undefined;
@@ -115,7 +111,10 @@ const root = (node: string): string => join(folder, node);
     expect(
       existsSync(join(folder, "engine", "containers")) ? readdirSync(join(folder, "engine", "containers")) : [],
     ).toEqual([]);
-    expect(secretFolders()).toEqual(secretsBefore);
+    const log = join(folder, "engine", "temporary");
+    const created = (existsSync(log) && readFileSync(log, "utf8").match(/^\/dev\/shm\/.*/gm)) || [];
+    if (calls.includes("restic")) expect(created).not.toEqual([]);
+    expect(created.filter((path) => existsSync(path))).toEqual([]);
   });
 
   /** @returns its exit status */
