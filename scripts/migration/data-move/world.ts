@@ -142,7 +142,7 @@ export interface Timescale {
    * @returns the file's path on the legacy host
    */
   keep(name: string): Promise<string>;
-  /** Restores a dump written by `backUp` into the target, which must be empty. */
+  /** Restores the named backup dump into the target database, which must be empty. */
   bringBack(name: string): Promise<void>;
   /** Drops all tables in the target's schema. */
   clear(): Promise<void>;
