@@ -1,12 +1,15 @@
 /**
- * CLOCK_MONOTONIC in milliseconds: the same for every container of a machine, so stamps of several doubles
- * compare exactly. Bun's process.hrtime and performance.now count from the process's own start.
+ * Reads CLOCK_MONOTONIC in milliseconds. All containers of a machine share it, so timestamps of different doubles are
+ * comparable. Bun's process.hrtime and performance.now count from the start of the process instead.
  */
 const CLOCK_MONOTONIC = 1;
 
-/** @throws Error where there is no Bun, or no glibc: the doubles' images have both */
+/**
+ * Returns a function that reads the clock in milliseconds.
+ * @throws Error without Bun or glibc; the doubles' images have both
+ */
 export async function monotonicClock(): Promise<() => number> {
-  // By a name that bundlers do not follow: only Bun has it.
+  // The module name is in a variable so that bundlers do not resolve it: only Bun provides it.
   const name = "bun:ffi";
   const { dlopen, FFIType } = (await import(name)) as typeof import("bun:ffi");
   const libc = dlopen("libc.so.6", { clock_gettime: { args: [FFIType.i32, FFIType.ptr], returns: FFIType.i32 } });

@@ -1,4 +1,4 @@
-/** Gives a data move a schema to deploy. Rows may have any shape. */
+/** Minimal schema for the data move to deploy. Rows may have any shape. */
 import * as server from "convex/server";
 import { v } from "convex/values";
 

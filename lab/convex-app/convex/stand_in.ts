@@ -1,4 +1,4 @@
-/** Functions that are deployed and never run: the double of Convex has its own of these names. */
+/** Handler of the placeholder functions, which are deployed but never run: the Convex double implements them itself. */
 import { actionGeneric, mutationGeneric, queryGeneric } from "convex/server";
 
 function standIn(): never {

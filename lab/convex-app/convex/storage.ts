@@ -4,5 +4,5 @@ export const storeTextFile = acts;
 export const storeBinaryFile = acts;
 export const getFileUrl = reads;
 export const deleteFile = writes;
-// The double's own, which makes the address that a file is posted to.
+// Returns a URL for uploading a file. Only the double has this function; the app does not.
 export const generateUploadUrl = writes;

@@ -1,4 +1,4 @@
-/** The exchange's API as the app's client calls it (backend/src/integrations/exchange/bingx_client.ts). */
+/** BingX client that sends the same requests as the app's (backend/src/integrations/exchange/bingx_client.ts). */
 import { createHmac } from "node:crypto";
 import { symbolOf } from "./pairs";
 import type { BackendSettings } from "./settings";
@@ -35,7 +35,7 @@ export class Bingx {
     private readonly fetcher: typeof fetch = fetch,
   ) {}
 
-  /** Market data of a pair. @throws Error when the exchange does not answer or refuses */
+  /** Fetches market data for a pair. @throws Error if the request fails or is rejected */
   async quote<T>(path: string, pair: string, parameters: Parameters = {}): Promise<T> {
     const query = new URLSearchParams({
       symbol: symbolOf(pair),
@@ -44,7 +44,10 @@ export class Bingx {
     return this.send(`${path}?${query.toString()}`, {});
   }
 
-  /** @throws Error without credentials, as the app; or when the exchange does not answer or refuses */
+  /**
+   * Places a market order and returns its id.
+   * @throws Error if credentials are missing (as in the app), or if the request fails or is rejected
+   */
   async placeOrder({ pair, side, quantity, clientOrderId, reduceOnly }: OrderRequest): Promise<string> {
     const { order } = await this.signed<OrderPayload>("POST", {
       symbol: symbolOf(pair),

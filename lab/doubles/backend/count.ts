@@ -1,31 +1,32 @@
 /**
- * Counts faults of ingestion: two workers at once, duplicates and gaps.
- * Pure; the caller fetches the rows, for example with
- * `data:query` {table: "ingestion_runs", filters: [{field: "source_type", op: "eq",
- * value: "bingx"}, {field: "started_at", op: "gte", value: <ISO time>}]}.
+ * Finds ingestion faults: concurrent workers, duplicates and gaps. The functions are pure; the caller fetches the rows,
+ * for example with `data:query` {table: "ingestion_runs", filters: [{field: "source_type", op: "eq", value: "bingx"},
+ * {field: "started_at", op: "gte", value: <ISO time>}]}.
  */
 
-/** A row of ingestion_runs. The worker of the double adds `instance`, `last_tick_at` and `max_pause_ms` to what the app writes. */
+/**
+ * A row of ingestion_runs. The worker double adds `instance`, `last_tick_at` and `max_pause_ms` to the app's fields.
+ */
 export interface IngestionRun {
   readonly id?: string;
   readonly source_type: string;
   readonly source_id?: string | null;
   readonly feed?: string | null;
-  /** Left out for runs over all pairs, as the app and the double write them. */
+  /** Absent for runs that cover all pairs, which is what the app and the double write. */
   readonly pair?: string | null;
   readonly status?: string;
   readonly started_at: string;
   readonly finished_at?: string | null;
   readonly instance?: string;
-  /** Time of the last progress that was written down. */
+  /** Time of the last recorded progress. */
   readonly last_tick_at?: string | null;
-  /** Longest time without progress inside the run, milliseconds. */
+  /** Longest time without progress during the run, in milliseconds. */
   readonly max_pause_ms?: number;
-  /** Another worker that was alive, and ingested the stream, while this run held the lock. */
+  /** Another worker that was running, and ingesting the stream, while this run held the lock. */
   readonly waiting?: { readonly instance: string; readonly from: string; readonly to: string };
 }
 
-/** A time during which an instance ingested a series (source, feed, pair). */
+/** A period during which one instance ingested a series (source, feed and pair). */
 interface Stretch {
   readonly series: string;
   readonly instance: string;
@@ -46,9 +47,9 @@ export interface Gap {
   readonly series: string;
   readonly from: string;
   readonly to: string;
-  /** How long nothing was ingested. */
+  /** Duration without ingestion, in milliseconds. */
   readonly ms: number;
-  /** `between` two runs: the gap has exactly these ends. `inside` a run: it is somewhere between them. */
+  /** `between` two runs: `from` and `to` are the gap's exact bounds. `inside` a run: they are the run's bounds. */
   readonly where: "between" | "inside";
 }
 
@@ -56,7 +57,9 @@ const seriesOf = ({ source_type, source_id, feed, pair }: IngestionRun): string 
   [source_type, source_id ?? "-", feed ?? "-", pair ?? "all pairs"].join("/");
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** A run that its worker did not end lasted until its last progress, even if a later write gives another end. */
+/**
+ * Returns a run's end time. A run that did not succeed ends at its last progress, even if `finished_at` was set later.
+ */
 function endOf({ status, started_at, finished_at, last_tick_at }: IngestionRun): number {
   const finished = finished_at ? Date.parse(finished_at) : Number.NaN;
   const progressed = last_tick_at ? Date.parse(last_tick_at) : Number.NaN;
@@ -64,14 +67,14 @@ function endOf({ status, started_at, finished_at, last_tick_at }: IngestionRun):
   return Number.isFinite(finished) ? finished : Date.parse(started_at);
 }
 
-/** A run, and the time that another worker waited for it as a run of that worker. */
+/** Returns the run, plus a synthetic run for the period in which another worker waited for its lock. */
 function withWaitingWorker(run: IngestionRun): IngestionRun[] {
   if (!run.waiting) return [run];
   const { instance, from, to } = run.waiting;
   return [run, { ...run, instance, started_at: from, finished_at: to, last_tick_at: to, max_pause_ms: 0 }];
 }
 
-/** Stretches by series, each in order of its beginning. Runs whose start cannot be read are left out. */
+/** Groups the runs' periods by series, sorted by start time. Skips runs with an invalid start time. */
 function stretches(runs: readonly IngestionRun[]): Map<string, Stretch[]> {
   const bySeries = new Map<string, Stretch[]>();
   for (const run of runs.flatMap(withWaitingWorker)) {
@@ -85,7 +88,7 @@ function stretches(runs: readonly IngestionRun[]): Map<string, Stretch[]> {
   return bySeries;
 }
 
-/** Times at which two instances ingested the same series. Adjacent times are one overlap. */
+/** Returns the periods in which two instances ingested the same series. Adjacent periods are merged. */
 export function overlaps(runs: readonly IngestionRun[]): Overlap[] {
   const found = new Map<string, { series: string; instances: readonly [string, string]; from: number; to: number }[]>();
   for (const list of stretches(runs).values()) {
@@ -112,7 +115,7 @@ export function overlaps(runs: readonly IngestionRun[]): Overlap[] {
     .map(({ from, to, ...rest }) => ({ ...rest, from: iso(from), to: iso(to), ms: to - from }));
 }
 
-/** Runs that began while an earlier one of their series still ran, or at the same instant. The instance does not matter. */
+/** Returns the runs, of any instance, that started during an earlier run of their series or at the same instant. */
 export function duplicateRuns(runs: readonly IngestionRun[]): IngestionRun[] {
   return [...stretches(runs).values()].flatMap((list) => {
     let busyUntil = -Infinity;
@@ -127,8 +130,8 @@ export function duplicateRuns(runs: readonly IngestionRun[]): IngestionRun[] {
 }
 
 /**
- * Times longer than `longerThanMs` without ingestion, for each series, between its first and its last run.
- * The instance does not matter.
+ * Returns the periods longer than `longerThanMs` in which no instance ingested a series, between its first and last
+ * run.
  */
 export function gaps(runs: readonly IngestionRun[], longerThanMs: number): Gap[] {
   return [...stretches(runs).values()].flatMap((list) => {
@@ -145,7 +148,10 @@ export function gaps(runs: readonly IngestionRun[], longerThanMs: number): Gap[]
   });
 }
 
-/** Rows that have the same values in some fields. Two workers write an order book twice, with one pair, captured_at and source. */
+/**
+ * Counts rows that have equal values in `fields`. For example, two workers write each order book twice, with the same
+ * pair, captured_at and source.
+ */
 export function duplicateRows<T extends object>(
   rows: readonly T[],
   fields: readonly (keyof T)[],
@@ -158,7 +164,9 @@ export function duplicateRows<T extends object>(
   return [...counts].flatMap(([key, count]) => (count > 1 ? [{ key, count }] : []));
 }
 
-/** Trades that are missing between a pair's first and last one: the exchange's double numbers them without a gap. */
+/**
+ * Counts the trades missing between each pair's first and last trade. The exchange double numbers trades consecutively.
+ */
 export function missingTrades(
   trades: readonly { readonly pair: string; readonly trade_id: string }[],
 ): Record<string, number> {
@@ -168,7 +176,7 @@ export function missingTrades(
   );
 }
 
-/** Candles that are missing between a pair's first and last one. Rows of one interval. */
+/** Counts the candles missing between each pair's first and last candle. All candles must have the same interval. */
 export function missingCandles(
   candles: readonly { readonly pair: string; readonly open_time: string }[],
   intervalMs: number,

@@ -1,23 +1,27 @@
-/** How an image misbehaves on purpose, so deploys of bad versions can be tried. */
+/** Faults that can be injected into the backend image, to test deploys of bad versions. */
 
 export const FAULTS = ["none", "crash", "unhealthy", "half"] as const;
 /**
- * - `none`: it works;
- * - `crash`: the process ends with status 1 a second after its start;
- * - `unhealthy`: its health check is always 503;
- * - `half`: it works for 20 s, then every second request is a 500, its health check included.
+ * An injected fault:
+ * - `none`: no fault;
+ * - `crash`: the process exits with 1 a second after it starts;
+ * - `unhealthy`: the health check always returns 503;
+ * - `half`: healthy for 20 s, then every second request returns 500, including the health check.
  */
 export type Fault = (typeof FAULTS)[number];
 
 export const CRASH_AFTER_MS = 1_000;
-/** Longer than the 10 s for which a deploy watches a new allocation, so this kind gets past a check. */
+/**
+ * Delay before the `half` fault begins. It exceeds the 10 s for which a deploy watches a new allocation, so the
+ * allocation passes that check.
+ */
 export const HALF_WELL_MS = 20_000;
 
 export function isFault(text: string | undefined): text is Fault {
   return (FAULTS as readonly (string | undefined)[]).includes(text);
 }
 
-/** Decides for each request of a process whether it fails. */
+/** Decides which requests fail because of the injected fault. */
 export class FaultyAnswers {
   private late = 0;
   constructor(
@@ -25,7 +29,7 @@ export class FaultyAnswers {
     private readonly healthPath: string,
   ) {}
 
-  /** The status that the request is answered with instead of its own; undefined when it is let through. */
+  /** Returns the injected error status for a request, or undefined if it should be handled normally. */
   status(path: string, uptimeMs: number): 500 | 503 | undefined {
     if (this.fault === "unhealthy" && path === this.healthPath) return 503;
     if (this.fault === "half" && uptimeMs >= HALF_WELL_MS) return this.late++ % 2 === 0 ? 500 : undefined;

@@ -1,11 +1,11 @@
-/** The feeds: what REST answers as rows of the app's tables. */
+/** Fetches market data feeds by REST and converts them to rows of the app's tables. */
 import { FEEDS, type Feed } from "../../../contracts/markets";
 
 import type { Bingx } from "./bingx";
 import type { Row, Store } from "./store";
 
 const SOURCE = "bingx_rest";
-/** The most that the app asks for at once. */
+/** Largest `limit` that the app requests, by kind of data. */
 const LIMITS = { candles: 500, trades: 1000, funding: 1000, depth: 50 } as const;
 const UNITS: Readonly<Record<string, number>> = {
   m: 60_000,
@@ -17,7 +17,7 @@ const UNITS: Readonly<Record<string, number>> = {
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** Milliseconds of an interval such as "1m"; a month has 30 days, as in the app. */
+/** Converts an interval such as "1m" to milliseconds. A month has 30 days, as in the app. */
 export function intervalLength(interval: string): number {
   const match = /^(\d+)([mhdwM])$/.exec(interval);
   return match ? Number(match[1]) * UNITS[match[2]] : 60_000;
@@ -32,7 +32,7 @@ interface Kline {
   readonly volume: string;
 }
 
-/** Candles of a pair; with `endTime`, those that open until then. */
+/** Fetches a pair's candles as table rows. `endTime` is the latest open time to include. */
 export async function candleRows(
   bingx: Bingx,
   pair: string,
@@ -56,10 +56,10 @@ export async function candleRows(
   }));
 }
 
-/** @param limit of trades and funding rates. @default as many as the app asks for */
+/** Fetches a feed's newest rows for a pair. @param limit number of trades or funding rates. @default the app's limit */
 type Reader = (bingx: Bingx, pair: string, limit?: number) => Promise<Row[]>;
 
-/** The newest rows of each feed but candles, which have an interval besides. */
+/** REST fetcher for each feed except candles, which also need an interval. */
 export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
   orderbook: async (bingx, pair) => {
     const { bids, asks, T } = await bingx.quote<{ bids: unknown[]; asks: unknown[]; T: number }>(
@@ -134,7 +134,10 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
   },
 };
 
-/** Writes rows of a feed, of any pairs, in one mutation. Order books are only ever added, as in the app. */
+/**
+ * Writes a feed's rows, of any pairs, in one mutation. As in the app, order books are inserted and all other rows
+ * upserted.
+ */
 export async function writeRows(store: Store, feed: Feed, rows: readonly Row[]): Promise<void> {
   if (rows.length === 0) return;
   if (feed === "orderbook")

@@ -1,4 +1,4 @@
-/** GET /ops/gaps/health: gap events that are not resolved, summed up as the app does. */
+/** Summarizes unresolved gap events for GET /ops/gaps/health, as the app does. */
 import type { Row } from "./store";
 
 interface Summary {
@@ -21,7 +21,7 @@ function add(summary: Summary, event: Row): void {
   summary.oldest_open_at = earlier(summary.oldest_open_at, detected);
 }
 
-/** The health of data with no events: also what the app answers when its store fails. */
+/** Returns the body of GET /ops/gaps/health. Without events, it equals the app's response to a store failure. */
 export function gapHealth(events: readonly Row[], nowMs: number): object {
   const totals = none();
   const grouped = (field: "pair" | "source_type"): object[] => {

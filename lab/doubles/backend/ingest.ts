@@ -1,29 +1,31 @@
-/** One ingest by REST over pairs and feeds, as POST .../backfill and .../refresh run it. */
+/** One-off REST ingestion of pairs and feeds, for POST .../backfill and .../refresh. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { Bingx } from "./bingx";
 import { candleRows, intervalLength, READ, writeRows } from "./feeds";
 import { recordSeen } from "./sources";
 import { update, eq, type Row, type Store } from "./store";
 
-/** The app's lock: one such run at a time, in the database. */
+/** Feed name of the run that the app uses as a database lock, so that one such ingestion runs at a time. */
 const LOCK_FEED = "__bingx_cycle_lock__";
-/** The runs of each feed are a series of their own: the worker of the double is never idle, and they would wait for it for ever. */
+/**
+ * `source_id` of the API's runs. It differs from the worker double's, which is never idle and would block them forever.
+ */
 export const MANUAL_SOURCE = "manual";
-/** 25,000 candles of a pair and interval: more than anybody waits for in a lab. */
+/** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */
 const MOST_BATCHES = 50;
 
 export interface IngestOptions {
   readonly pairs: readonly string[];
   readonly intervals: readonly string[];
-  /** Whether it goes back in time besides bringing what is new. */
+  /** Whether to fetch older candles as well as new ones. */
   readonly backfill: boolean;
-  /** Batches of 500 candles backwards in time, for each pair and interval. */
+  /** Number of batches of 500 older candles to fetch for each pair and interval. */
   readonly batches: number;
   readonly runTimeoutMinutes: number;
   readonly instance: string;
 }
 
-/** With how many rows of each feed were written, as the app counts them: "openInterestInserted". */
+/** A pair and the number of rows written per feed, under the app's keys, such as "openInterestInserted". */
 export type PairSummary = { readonly pair: string } & Readonly<Record<string, number | string>>;
 
 const counterOf = (feed: Feed): string =>
@@ -35,9 +37,9 @@ interface Started {
 }
 
 /**
- * Ingests, and answers when everything is written.
- * @returns a summary for each pair; none when another such run holds the lock
- * @throws Error when exchange or store fail; the runs are then marked failed
+ * Ingests all feeds of the given pairs, and resolves when everything is written.
+ * @returns a summary for each pair, or an empty array if another ingestion holds the lock
+ * @throws Error if the exchange or the store fails; the runs are then marked as failed
  */
 export async function ingest(
   store: Store,
@@ -57,7 +59,7 @@ export async function ingest(
   const totals = new Map<string, number>();
   const finish = async (status: "succeeded" | "failed", error_summary: string | null): Promise<void> => {
     const errors = status === "failed" ? 1 : 0;
-    // The lock's run counts all feeds together, as in the app.
+    // As in the app, the run that serves as the lock reports the total of all feeds.
     const all = [...totals.values()].reduce((sum, count) => sum + count, 0);
     for (const { feed, id } of runs)
       await store.mutation("ingestion_runs:complete", {
@@ -92,7 +94,7 @@ export async function ingest(
   }
 }
 
-/** When a pair's oldest or newest candle opens; undefined when there is none. */
+/** Returns the open time of a pair's oldest ("asc") or newest ("desc") stored candle, or undefined if there is none. */
 async function edge(store: Store, pair: string, interval: string, order: "asc" | "desc"): Promise<number | undefined> {
   const [row] = await store.query<Row[]>("bingx_candles:listByRange", { pair, interval, order, limit: 1 });
   return row === undefined ? undefined : Date.parse(String(row.open_time));
@@ -106,7 +108,7 @@ async function ingestPair(
   totals: Map<string, number>,
   now: () => number,
 ): Promise<PairSummary> {
-  // The app counts no order books.
+  // The app's summary does not count order books.
   const counted = FEED_NAMES.filter((feed) => feed !== "orderbook");
   const written = new Map<Feed, number>(counted.map((feed) => [feed, 0]));
   const seen = new Map<Feed, ReadonlyMap<string, string>>();
@@ -117,7 +119,7 @@ async function ingestPair(
     seen.set(feed, new Map([[pair, new Date(now()).toISOString()]]));
   };
   for (const interval of intervals) {
-    // As the app does: what is newer than the newest first, then, in a backfill, backwards from the oldest.
+    // As in the app, fetch new candles first. A backfill then pages backwards from the oldest stored candle.
     const [oldest, newest] = await Promise.all([
       edge(store, pair, interval, "asc"),
       edge(store, pair, interval, "desc"),

@@ -1,4 +1,7 @@
-/** Market data in the Postgres of TIMESCALE_URL, in the app's own tables, as TIMESCALE_MARKET_DATA_ENABLED has it; the rest is Convex's. */
+/**
+ * Stores market data in the app's Postgres tables at TIMESCALE_URL, as TIMESCALE_MARKET_DATA_ENABLED does. Other calls
+ * go to Convex.
+ */
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../convex/functions/feeds";
 import type { Validator } from "../convex/functions/validate";
@@ -7,16 +10,16 @@ import type { Row, Store } from "./store";
 
 interface Table {
   readonly name: string;
-  /** Field that tells when a row is of. */
+  /** Name of the row's timestamp column. */
   readonly time: string;
   readonly key: readonly string[];
-  /** Types by column, beside those that every table has. */
+  /** Postgres type of each column, excluding the columns common to all tables. */
   readonly columns: Readonly<Record<string, string>>;
 }
 
 const WRITTEN = ["created_at", "updated_at"];
 
-/** As the app's tables are; the fields are Convex's, too. */
+/** The app's market data tables, by name. Their columns match the Convex fields. */
 const TABLES = new Map(
   FEED_TABLES.map(({ table: name, group, last, also = [], row }): [string, Table] => {
     const { time } = Object.values(FEED_RECORDS).find((record) => record.table === name)!;
@@ -56,7 +59,7 @@ export class MarketStore implements Store {
   }
 
   async mutation<T>(path: string, args: object): Promise<T> {
-    // Order books are inserted, all else is upserted by a function of its table.
+    // Order books are inserted through `data:write`; other rows are upserted through their table's function.
     const { table: inserted = "", payload } = args as { readonly table?: string; readonly payload?: readonly Row[] };
     const table = TABLES.get(path === "data:write" ? inserted : path.split(":")[0]);
     if (table === undefined) return this.convex.mutation(path, args);
@@ -94,7 +97,10 @@ ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
     return rows.map(plain);
   }
 
-  /** As in the app, a first failure is kept for good: a worker that starts before Postgres answers never stores market data. */
+  /**
+   * Creates the tables on first use. As in the app, a failure is cached forever, so a worker that starts before
+   * Postgres never stores market data.
+   */
   private ready(): Promise<unknown> {
     return (this.schema ??= this.sql.all(
       [...TABLES.values()]
@@ -108,7 +114,7 @@ ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
   }
 }
 
-/** Times as the app answers them. */
+/** Converts a row's dates to ISO strings, as the app returns them. */
 function plain(row: Row): Row {
   return JSON.parse(JSON.stringify(row)) as Row;
 }

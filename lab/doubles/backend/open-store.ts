@@ -1,4 +1,4 @@
-/** Where the app keeps what, as its environment says. */
+/** Returns a store that routes each table to Convex or Postgres, according to the app's settings. */
 import { openPostgres } from "../convex/store/postgres";
 import { MarketStore } from "./market-store";
 import type { BackendSettings } from "./settings";

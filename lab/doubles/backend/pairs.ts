@@ -1,4 +1,4 @@
-/** Pairs of the app and symbols of the exchange, as the app maps them (backend/src/config/market_catalog.ts). */
+/** Maps the app's pairs to the exchange's symbols, like the app's backend/src/config/market_catalog.ts. */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 
 const token = (value: string): string =>
@@ -7,7 +7,7 @@ const token = (value: string): string =>
     .toUpperCase()
     .replace(/[^A-Z0-9]/g, "");
 
-/** The exchange's symbol of a pair; "Gold" is traded as XAUT. */
+/** Returns the exchange's symbol for a pair. "Gold" is traded as XAUT. */
 export function symbolOf(pair: string): string {
   const name = token(pair);
   if (name === "GOLDUSDT" || name === "GOLD" || name === "XAUTUSDT") return "XAUT-USDT";
@@ -18,8 +18,8 @@ export function symbolOf(pair: string): string {
 }
 
 /**
- * The pairs that a process works on.
- * @default the nine pairs of the catalog. The app's own default, when no key is set, is the catalog without Gold-USDT.
+ * Returns the pairs configured in the environment.
+ * @default the catalog's nine pairs. The app's default is the catalog without Gold-USDT.
  */
 export function pairsFrom(env: Readonly<Record<string, string | undefined>>): string[] {
   const listed = (key: string): string[] =>
@@ -33,17 +33,17 @@ export function pairsFrom(env: Readonly<Record<string, string | undefined>>): st
   return sections.length > 0 ? sections : allPairs(DEFAULT_CATALOG);
 }
 
-/** The pair of the list that a text names. Case and dashes do not matter, and Gold-USDT names XAUTUSDT. */
+/** Finds the entry of `pairs` that `text` refers to, ignoring case and dashes. Gold-USDT is an alias of XAUTUSDT. */
 export function pairNamed(text: string, pairs: readonly string[]): string | undefined {
   const wanted = ["GOLD", "GOLDUSDT"].includes(token(text)) ? "XAUTUSDT" : token(text);
   return pairs.find((pair) => token(pair) === wanted) ?? pairs.find((pair) => symbolOf(pair) === symbolOf(text));
 }
 
-/** The pairs under which rows are written. */
+/** Returns the pairs under which rows are stored, omitting aliases. */
 export const storedPairs = (pairs: readonly string[]): string[] =>
   pairs.filter((pair) => pairNamed(pair, pairs) === pair);
 
-/** Pairs of each symbol: two where the app trades one contract under two names. */
+/** Groups pairs by exchange symbol. A symbol has two pairs if the app trades one contract under two names. */
 export function pairsBySymbol(pairs: readonly string[]): Map<string, string[]> {
   const bySymbol = new Map<string, string[]>();
   for (const pair of pairs) bySymbol.set(symbolOf(pair), [...(bySymbol.get(symbolOf(pair)) ?? []), pair]);

@@ -1,4 +1,7 @@
-/** The environment of the api and the worker, checked as the app checks it when it starts: all errors at once, and never a value. */
+/**
+ * Settings of the API and worker doubles. As in the app, startup validation reports all errors at once and never prints
+ * a value.
+ */
 import { randomBytes } from "node:crypto";
 import { isOn, STORE_SWITCHES } from "../../../contracts/app-store";
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
@@ -9,13 +12,13 @@ type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
 export interface BackendSettings {
   readonly convexUrl: string;
-  /** Whose connections to it are at most as many. */
+  /** Postgres URL and maximum size of the connection pool. */
   readonly postgres: { readonly url: string; readonly connections: number };
-  /** What the app keeps there, and not in Convex. */
+  /** Kinds of data that are stored in Postgres instead of Convex. */
   readonly inPostgres: { readonly marketData: boolean; readonly trading: boolean };
   readonly apiToken: string | undefined;
   readonly port: number;
-  /** @default "*", as the app has it */
+  /** Value of the Access-Control-Allow-Origin header. @default "*", as in the app */
   readonly corsOrigin: string;
   readonly pairs: readonly string[];
   readonly intervals: readonly string[];
@@ -39,23 +42,26 @@ export interface BackendSettings {
   readonly runTimeoutMinutes: number;
   readonly backfillBatches: number;
   readonly opsReadTimeoutMs: number;
-  /** 0: no metrics are served. */
+  /** Port of /metrics; 0 disables it. */
   readonly metricsPort: number;
   readonly metricsPrefix: string;
-  /** Milliseconds between two steps of ingestion; a key of the double alone. @default 100 */
+  /** Milliseconds between ingestion steps. Specific to the double. @default 100 */
   readonly ingestIntervalMs: number;
-  /** `none`: the worker listens to the exchange and writes nothing into the database; a key of the double alone. @default "convex" */
+  /**
+   * Destination of market data. With `none`, the worker receives data but stores nothing. Specific to the double.
+   * @default "convex"
+   */
   readonly sink: "convex" | "none";
   readonly fault: Fault;
   readonly version: string;
 }
 
-/** What the app is known for when nothing says where the exchange is; nothing of a lab reaches it. */
+/** The real exchange's URLs, which are the app's defaults. A lab never connects to them. */
 const BINGX = { rest: "https://open-api.bingx.com", webSocket: "wss://open-api-swap.bingx.com/swap-market" } as const;
-/** The app's own default is fourteen intervals; one is enough to see gaps, at a fourteenth of the writes. */
+/** Default candle intervals. The app has fourteen; one is enough to detect gaps, with a fourteenth of the writes. */
 const DEFAULT_INTERVALS = "1m";
 
-/** Everything in the environment that breaks the contract: one sentence each, which names the key and not what it holds. */
+/** Returns one message per violation of the app's environment contract. Messages name the key but never its value. */
 export function breaches(service: "api" | "worker", env: ProcessEnv): string[] {
   const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
@@ -85,8 +91,8 @@ function ownBreaches(env: ProcessEnv): string[] {
 }
 
 /**
- * Reads the settings of a service.
- * @throws Error that lists every breach of the contract
+ * Reads a service's settings from the environment.
+ * @throws Error that lists every contract violation
  */
 export function backendSettings(service: "api" | "worker", env: ProcessEnv): BackendSettings {
   const errors = breaches(service, env);
@@ -133,7 +139,10 @@ export function backendSettings(service: "api" | "worker", env: ProcessEnv): Bac
   };
 }
 
-/** A name for this process that no other has had: two containers may share a host name and a process id. */
+/**
+ * Returns a unique name for this process. It has a random suffix, because two containers may share a host name and
+ * process id.
+ */
 export function instanceName(hostname: string, pid: number): string {
   return `${hostname}/${pid}/${randomBytes(2).toString("hex")}`;
 }

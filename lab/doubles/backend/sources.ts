@@ -1,12 +1,12 @@
-/** When each pair's data was last seen, as the app keeps it in data_source_status. */
+/** Tracks when each pair's data was last received, in the app's table data_source_status. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { rows, upsert, type Row, type Store } from "./store";
 
-/** The app's names of what a feed brings. */
+/** Returns the app's `source_type` values for a feed. */
 export const sourcesOf = (feed: Feed): readonly string[] =>
   feed === "mark_index" ? ["bingx_mark_price", "bingx_index_price"] : [`bingx_${feed}`];
 
-/** Seconds after which what was seen last is stale, as in the app. */
+/** Age in seconds at which data is stale, by source type, as in the app. */
 export const FRESH_FOR: Readonly<Record<string, number>> = {
   ...Object.fromEntries(FEED_NAMES.flatMap((feed) => sourcesOf(feed).map((source) => [source, 120]))),
   bingx_orderbook: 60,
@@ -18,7 +18,7 @@ export const FRESH_FOR: Readonly<Record<string, number>> = {
   trades: 900,
 };
 
-/** Writes when pairs were last seen. @param seen ISO times by feed and pair */
+/** Upserts the last-seen times into data_source_status. @param seen ISO times by feed and pair */
 export async function recordSeen(
   store: Store,
   seen: ReadonlyMap<Feed, ReadonlyMap<string, string>>,
@@ -39,7 +39,10 @@ export async function recordSeen(
   if (statuses.length > 0) await upsert(store, "data_source_status", statuses, ["pair", "source_type"]);
 }
 
-/** One pass of the app's data source monitor, for the source `trades` only: a new `updated_at`, the same `last_seen_at`. */
+/**
+ * Runs one pass of the app's data source monitor, for the source `trades` only: updates `updated_at` but not
+ * `last_seen_at`.
+ */
 export async function monitorSources(store: Store, pairs: readonly string[], nowMs: number): Promise<void> {
   const updated_at = new Date(nowMs).toISOString();
   const touched = pairs.map((pair) => ({ pair, source_type: "trades", updated_at }));
@@ -52,7 +55,10 @@ export function freshness(lastSeenAt: string | null, seconds: number, nowMs: num
   return nowMs - last > seconds * 1000 ? "stale" : "ok";
 }
 
-/** Every pair with every source. As the app has it, a source that was never seen and is not configured counts as ok. */
+/**
+ * Returns the status of every source for every pair. As in the app, a source that was never seen and is not configured
+ * is "ok".
+ */
 export async function sourceStatuses(store: Store, pairs: readonly string[], nowMs: number): Promise<Row[]> {
   const [seen, configured] = await Promise.all([rows(store, "data_source_status"), rows(store, "data_source_configs")]);
   const key = (pair: unknown, source: unknown): string => `${String(pair)}:${String(source)}`;

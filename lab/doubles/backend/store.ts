@@ -1,15 +1,15 @@
-/** Convex over HTTP, and its tables as the app's repositories use them. */
+/** HTTP client for Convex, and table operations like those of the app's repositories. */
 
 export interface Store {
-  /** @throws Error when Convex does not answer or the function fails */
+  /** @throws Error if Convex is unreachable or the function fails */
   query<T>(path: string, args: object): Promise<T>;
-  /** @throws Error when Convex does not answer or the function fails */
+  /** @throws Error if Convex is unreachable or the function fails */
   mutation<T>(path: string, args: object): Promise<T>;
 }
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** Far above any ordinary call; without a limit, a Convex that hangs would hold every caller. */
+/** Request timeout, far above any normal call. Without it, a hung Convex would block every caller. */
 const TIMEOUT_MS = 15_000;
 
 export class ConvexStore implements Store {
@@ -50,7 +50,7 @@ export interface Filter {
 
 export const eq = (field: string, value: unknown): Filter => ({ field, op: "eq", value });
 
-/** Rows of a table, newest first when `newestBy` names a time. */
+/** Queries a table's rows, newest first if `newestBy` names a timestamp field. */
 export async function rows(
   store: Store,
   table: string,
@@ -66,13 +66,13 @@ export async function rows(
   return data;
 }
 
-/** Inserts one row, and returns it with what the store filled in. */
+/** Inserts one row and returns it, including the fields that the store generated. */
 export async function insert(store: Store, table: string, row: object): Promise<Row> {
   const { data } = await store.mutation<{ data: Row[] }>("data:write", { table, action: "insert", payload: row });
   return data[0];
 }
 
-/** @returns the rows changed */
+/** Updates the rows that match the filters, and returns them. */
 export async function update(store: Store, table: string, filters: readonly Filter[], changes: object): Promise<Row[]> {
   const { data } = await store.mutation<{ data: Row[] }>("data:write", {
     table,
@@ -83,7 +83,7 @@ export async function update(store: Store, table: string, filters: readonly Filt
   return data;
 }
 
-/** Writes rows over those with the same values of `onConflict`. */
+/** Inserts rows, or updates existing rows that have the same values in the `onConflict` fields. */
 export async function upsert(
   store: Store,
   table: string,

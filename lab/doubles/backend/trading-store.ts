@@ -1,4 +1,4 @@
-/** The double's agent configuration and trades in Postgres, where the app keeps them with TIMESCALE_RL_OPS_ENABLED. */
+/** Stores the agent configuration and trades in Postgres, as the app does with TIMESCALE_RL_OPS_ENABLED. */
 import { randomUUID } from "node:crypto";
 import type { Param, Sql } from "../convex/store/sql";
 import type { Filter, Row, Store } from "./store";
@@ -7,7 +7,10 @@ const NUMBER = "double precision";
 const WRITTEN = "timestamptz NOT NULL DEFAULT now()";
 const COMMON = { id: "text PRIMARY KEY", created_at: WRITTEN, updated_at: WRITTEN };
 
-/** All of the app's columns: a rehearsed data move hands these tables to the real API. */
+/**
+ * Column types by table. All of the app's columns are needed, because a data move rehearsal runs the real API on these
+ * tables.
+ */
 const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   agent_configurations: {
     ...COMMON,
@@ -63,7 +66,7 @@ interface Call {
 export class TradingStore implements Store {
   private created = false;
 
-  /** @param rest the store of all other tables */
+  /** @param fallback the store for all other tables */
   constructor(
     private readonly rest: Store,
     private readonly sql: Sql,
@@ -108,7 +111,10 @@ export class TradingStore implements Store {
   }
 }
 
-/** The double filters these tables only by the equality of text columns. */
+/**
+ * Returns a WHERE clause and its parameters. Supports only equality on text columns, which is all that the double
+ * needs.
+ */
 function whereClause(filters: readonly Filter[] = []): [string, Param[]] {
   const conditions = filters.map(({ field }, index) => `${field} = $${index + 1}`);
   return [conditions.length > 0 ? `WHERE ${conditions.join(" AND ")}` : "", filters.map(({ value }) => String(value))];

@@ -1,4 +1,7 @@
-/** Trades as the app makes them: written down first, then sent to the exchange with a client order id of their own, then compared with what the exchange says. */
+/**
+ * Executes trades like the app: records the trade, sends it with a unique client order id, then reconciles it with the
+ * exchange.
+ */
 import { randomUUID } from "node:crypto";
 import type { Bingx, OrderDetail } from "./bingx";
 import { eq, insert, rows, update, type Row, type Store } from "./store";
@@ -13,7 +16,10 @@ export interface AgentConfig extends Row {
   readonly kill_switch_reason: string | null;
 }
 
-/** The app's own, but for two things that make orders countable: live mode, since the lab's exchange is a double, and every pair of the catalog. */
+/**
+ * Returns the app's default agent configuration, except that live mode is on (the lab's exchange is a double) and all
+ * pairs are allowed, so that orders can be counted.
+ */
 export function defaultConfig(pairs: readonly string[]): Omit<AgentConfig, "id"> {
   return {
     enabled: false,
@@ -36,7 +42,7 @@ export function defaultConfig(pairs: readonly string[]): Omit<AgentConfig, "id">
 const CONFIGS = "agent_configurations";
 const BLOCKED = "Kill switch enabled. Execution blocked.";
 
-/** The newest configuration; one is written when there is none. */
+/** Returns the newest agent configuration, inserting the default if there is none. */
 export async function agentConfig(store: Store, pairs: readonly string[]): Promise<AgentConfig> {
   const [config] = await rows(store, CONFIGS, { newestBy: "updated_at", limit: 1 });
   return (config ?? (await insert(store, CONFIGS, defaultConfig(pairs)))) as AgentConfig;
@@ -52,7 +58,7 @@ export interface TradeRequest {
   readonly pair: string;
   readonly side: "long" | "short";
   readonly quantity: number;
-  /** What asks for it: part of the client order id. */
+  /** Prefix of the client order id, which identifies the origin of the trade. */
   readonly prefix: "gvfx" | "gvfx-rl" | "close";
   readonly kind: "entry" | "exit";
   readonly agentRunId: string | null;
@@ -63,12 +69,12 @@ export interface Executed {
   readonly execution: Row;
 }
 
-/** As the app makes them, at random: a request that is sent twice makes two orders. */
+/** Returns a random client order id, as the app does. A request that is sent twice therefore creates two orders. */
 export const clientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
 
 /**
- * Trades once.
- * @throws Error when the kill switch is on, the pair is not allowed, or store or exchange fail
+ * Records a trade and, in live mode, places its order.
+ * @throws Error if the kill switch is on, the pair is not allowed, or the store or the exchange fails
  */
 export async function executeTrade(
   store: Store,
@@ -91,7 +97,7 @@ export async function executeTrade(
     mode: config.mode,
     client_order_id,
   });
-  // As in the app, the last check of the switch follows the insert. Closing a position ignores the switch.
+  // As in the app, the kill switch is checked again after the insert. Closing a position ignores it.
   if (kind === "entry" && (await agentConfig(store, config.allowed_instruments)).kill_switch) {
     await update(store, "trades", [eq("id", trade.id)], { status: "rejected" });
     throw new Error(BLOCKED);
@@ -166,7 +172,7 @@ function outcome(detail: OrderDetail | undefined): object {
   };
 }
 
-/** Asks the exchange about every execution that is not settled. */
+/** Updates every pending execution with its order status from the exchange. */
 export async function reconcile(
   store: Store,
   bingx: Bingx,

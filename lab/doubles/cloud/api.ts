@@ -1,15 +1,15 @@
-/** What the doubles of the two clouds' APIs have in common: a request in, a reply out, no server of their own. */
+/** Request and response types shared by the Vultr and Tailscale API doubles, independent of any HTTP server. */
 export interface ApiRequest {
   readonly method: string;
   readonly url: URL;
   readonly body: string;
-  /** The Authorization header as it came. */
+  /** Raw value of the Authorization header. */
   readonly authorization: string | undefined;
 }
 
 export interface ApiReply {
   readonly status: number;
-  /** Sent as JSON; a text is sent as it is. Undefined: no body. */
+  /** Response body, if any. A string is sent verbatim, anything else as JSON. */
   readonly body?: unknown;
 }
 
@@ -17,7 +17,7 @@ export interface ApiDouble {
   answer(request: ApiRequest): ApiReply;
 }
 
-/** The key of a request: `Bearer <key>`, or the user of a basic login, as Tailscale's clients send it. */
+/** Extracts the API key from `Bearer <key>`, or from the Basic auth user name, which Tailscale's clients use. */
 export function credential(authorization: string | undefined): string | undefined {
   const [, scheme, value] = /^(Bearer|Basic) (.+)$/.exec(authorization ?? "") ?? [];
   return scheme === "Basic" ? Buffer.from(value, "base64").toString().split(":")[0] : value;

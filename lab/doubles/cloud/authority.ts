@@ -1,22 +1,23 @@
-/** An authority and one server certificate of it, made anew each time by openssl. */
+/** Generates a temporary CA and one server certificate with openssl. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface Authority {
-  /** Folder with the authority's file, to be removed in the end. */
+  /** Temporary folder that holds the CA certificate. The caller must remove it. */
   readonly folder: string;
-  /** PEM of the authority, as a file. */
+  /** Path of the CA certificate (PEM). */
   readonly file: string;
-  /** PEM of the server's certificate and key. */
+  /** The server's certificate, in PEM like `key`. */
   readonly certificate: string;
   readonly key: string;
 }
 
 /**
+ * Creates a CA and a server certificate signed by it.
  * @param names DNS names of the server
- * @throws Error when openssl is not on PATH
+ * @throws Error if openssl is not on PATH
  */
 export function makeAuthority(names: readonly string[]): Authority {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-cloud-double-"));
@@ -61,7 +62,7 @@ export function makeAuthority(names: readonly string[]): Authority {
     certificate: readFileSync(at("server.pem"), "utf8"),
     key: readFileSync(at("server.key"), "utf8"),
   };
-  // Nobody else shall be able to speak under these names to a program that trusts the authority.
+  // Delete the private keys, so that nothing else can impersonate these hosts to a program that trusts the CA.
   for (const file of ["ca.key", "server.key", "server.csr"]) rmSync(at(file));
   return made;
 }

@@ -1,8 +1,7 @@
 /**
- * Doubles of Vultr's and Tailscale's APIs under their real names, for real programs:
- * a proxy that they are told of by HTTPS_PROXY answers for api.vultr.com and
- * api.tailscale.com itself, with a certificate of an authority that they trust by
- * SSL_CERT_FILE, and refuses every other name. Nothing leaves the machine.
+ * Serves the Vultr and Tailscale API doubles to real programs under the real host names. A proxy (HTTPS_PROXY) handles
+ * api.vultr.com and api.tailscale.com itself, with a certificate from a temporary CA (SSL_CERT_FILE), and refuses every
+ * other host. No traffic leaves the machine.
  */
 import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
@@ -14,15 +13,18 @@ import { readUserData } from "./first-boot";
 import { TailnetApiDouble } from "./tailnet-api";
 import { VultrApiDouble } from "./vultr-api";
 
-/** Between the machine's creation and its joining: some minutes in truth, here long enough to be waited for. */
+/**
+ * Delay until a new instance joins the tailnet. It takes minutes in reality; this is just long enough to make callers
+ * wait.
+ */
 const BOOT_MS = 2_500;
 
 export class CloudDouble {
   readonly vultr = new VultrApiDouble();
   readonly tailnet: TailnetApiDouble;
-  /** What went wrong in machines, which no API tells. */
+  /** Errors from the instances' first boot, which neither API reports. */
   readonly consoles: string[] = [];
-  /** Names that were asked for and are not of these two. */
+  /** CONNECT targets that the proxy refused. */
   readonly refused: string[] = [];
   private readonly sockets = new Set<Socket>();
   private readonly boots = new Set<NodeJS.Timeout>();
@@ -32,8 +34,8 @@ export class CloudDouble {
   private readonly proxy: Server;
 
   /**
-   * @param policy policy file that the tailnet has already
-   * @param witnessAddress tailnet address that the next machine is given when it joins
+   * @param policy the tailnet's initial policy file
+   * @param witnessAddress tailnet address assigned to the next machine that joins
    */
   constructor(
     policy: string,
@@ -93,7 +95,7 @@ export class CloudDouble {
     });
   }
 
-  /** @returns environment in which a program takes these for the real ones, with keys that they admit */
+  /** Starts the proxy. @returns environment variables that point a program at the doubles, including valid API keys */
   async start(): Promise<Readonly<Record<string, string>>> {
     await new Promise<void>((resolve) => this.proxy.listen(0, "127.0.0.1", resolve));
     const proxy = `http://127.0.0.1:${(this.proxy.address() as AddressInfo).port}`;

@@ -1,8 +1,11 @@
-/** What the first boot of the witness comes to as far as the tailnet sees it: cloud-init reads its user data, and the machine joins with the key in it. */
+/**
+ * Simulates cloud-init on the witness's first boot: extracts from the user data the auth key and host name for joining
+ * the tailnet.
+ */
 
-/** File that the user data writes the key to. */
+/** File to which cloud-init writes the Tailscale auth key. */
 const KEY_FILE = "/run/gvfx-tailscale.key";
-/** And the name under which the machine joins. */
+/** File to which cloud-init writes the machine's tailnet host name. */
 const NAME_FILE = "/run/gvfx-tailscale.name";
 
 export interface Boot {
@@ -11,8 +14,8 @@ export interface Boot {
 }
 
 /**
- * Takes what joining needs from user data, whose values are JSON texts.
- * @throws Error when it is no cloud-config, or names no key or host name: such a machine never joins
+ * Extracts the host name and auth key from cloud-init user data, where they are JSON strings.
+ * @throws Error if the data is not a cloud-config or lacks either value, since such a machine would never join
  */
 export function readUserData(userData: string): Boot {
   if (!userData.startsWith("#cloud-config\n"))

@@ -1,4 +1,7 @@
-/** The policy file as Tailscale reads it: JSON with comments and trailing commas, which tests itself whenever it is posted. */
+/**
+ * Parses a Tailscale policy file (JSON with comments and trailing commas) and runs its tests, as Tailscale does on
+ * every update.
+ */
 
 interface Grant {
   readonly src: readonly string[];
@@ -18,11 +21,11 @@ export interface PolicyFile {
 }
 
 /**
- * Reads JSON with comments and trailing commas (HuJSON), and its keys without regard to case.
- * @throws SyntaxError for anything else
+ * Parses JSON with comments and trailing commas (HuJSON). Known keys are case-insensitive.
+ * @throws SyntaxError for any other input
  */
 export function parsePolicy(text: string): PolicyFile {
-  // A string is taken whole, so what looks like a comment inside one stays.
+  // Match string literals first, so that comment markers inside them are preserved.
   const plain = text.replace(
     /("(?:[^"\\]|\\.)*")|\/\/[^\n]*|\/\*[\s\S]*?\*\//g,
     (_all, string: string | undefined) => string ?? " ",
@@ -39,13 +42,13 @@ export function parsePolicy(text: string): PolicyFile {
 const KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto", "accept", "deny"];
 const knownKey = (key: string): string => KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
-/** What Tailscale answers of a test that fails. */
+/** A failed policy test, in the format of Tailscale's API response. */
 export interface FailedTest {
   readonly user: string;
   readonly errors: readonly string[];
 }
 
-/** Tests that want something otherwise than the policy's grants make it. Groups and tags are compared by name. */
+/** Returns the policy's tests that its grants do not satisfy. Groups and tags are compared by name. */
 export function failedTests({ grants = [], tests = [] }: PolicyFile): FailedTest[] {
   return tests.flatMap(({ src, proto = "tcp", accept = [], deny = [] }) => {
     const reaches = (target: string): boolean => {

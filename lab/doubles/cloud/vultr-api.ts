@@ -1,7 +1,7 @@
 /**
- * A double of Vultr's API, as far as the provider uses it here: operating systems,
- * firewall groups with their rules, reserved IPs, and instances, which boot with their user data.
- * What it sells is a list of one each; what it is given it keeps.
+ * Double of the parts of Vultr's API that this project uses through the provider: operating systems, firewall groups
+ * and rules, reserved IPs, and instances, which boot with their user data. Its catalog is minimal, and it keeps created
+ * resources in memory.
  */
 import { randomUUID } from "node:crypto";
 import { credential, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
@@ -48,7 +48,7 @@ export interface InstanceDouble {
   readonly main_ip: string;
   status: "pending" | "active";
   power_status: "stopped" | "running";
-  /** Decoded. The API never gives it back with the instance. */
+  /** Base64-decoded user data. The API never returns it with the instance. */
   readonly userData: string;
   readonly backups: string;
 }
@@ -69,16 +69,16 @@ const listed = (name: string, entries: readonly unknown[]): ApiReply => ({
 const done: ApiReply = { status: 204 };
 
 export class VultrApiDouble implements ApiDouble {
-  /** The API key that it admits. */
+  /** The only API key that the double accepts. */
   static readonly KEY = "vultr-key-double";
-  /** Root password of every instance, told once, when it is made. */
+  /** Root password of every instance, returned only on creation. */
   static readonly PASSWORD = "double-root-password";
   readonly firewalls: FirewallGroupDouble[] = [];
   readonly instances: InstanceDouble[] = [];
   readonly reservedIps: { readonly id: string; readonly subnet: string }[] = [];
-  /** Requests that changed something, oldest first. */
+  /** Method and path of each mutating request, oldest first. */
   readonly changes: string[] = [];
-  /** Called when an instance was made, to do what its first boot would. */
+  /** Called when an instance is created, to simulate its first boot. */
   onBoot: (instance: InstanceDouble) => void = () => undefined;
   private rules = 0;
   private addresses = 10;
@@ -161,7 +161,7 @@ export class VultrApiDouble implements ApiDouble {
     return method === "GET" ? { status: 200, body: { firewall_rule: shownRule(rule) } } : done;
   }
 
-  /** What anybody can do by hand in the console, too. */
+  /** Adds a firewall rule. Public so that tests can simulate a manual change in Vultr's console. */
   addRule(
     group: FirewallGroupDouble,
     {
@@ -254,7 +254,7 @@ export class VultrApiDouble implements ApiDouble {
     }
     if (method === "PATCH") instance.label = given.label ?? instance.label;
     const answer = { status: 200, body: { instance: shownInstance(instance) } };
-    // Seen once while it is made; then it runs.
+    // A new instance is reported as pending once, and as running afterwards.
     Object.assign(instance, { status: "active", power_status: "running" } satisfies Partial<InstanceDouble>);
     return answer;
   }

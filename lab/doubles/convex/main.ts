@@ -1,4 +1,4 @@
-/** A double of the Convex backend: its protocol, on the real Postgres and the real object store. */
+/** Entry point of the Convex double, which implements the backend's protocol on a real Postgres and object store. */
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Deployments } from "./deploy/deployments";
@@ -22,13 +22,16 @@ import { Faults } from "./transfer/faults";
 import { Imports } from "./transfer/imports";
 
 const VERSION = "convex-double (a double of ghcr.io/get-convex/convex-backend)";
-/** Postgres starts beside the backend: it is given this long before the process fails and its supervisor tries again. */
+/**
+ * Time to wait for Postgres, which starts at the same time. After that the process fails, and its supervisor restarts
+ * it.
+ */
 const DATABASE_PATIENCE_MS = 60_000;
-/** How long a change of a subscribed query may take to reach its client: an operator watches a progress line. */
+/** Polling interval of subscribed queries. It is short because operators watch progress through them. */
 const SYNC_INTERVAL_MS = 250;
-/** Calls in flight at SIGINT get this long; a client that only keeps its connection open does not hold up the end. */
+/** Grace period for requests in flight at SIGINT. It keeps an idle open connection from blocking shutdown. */
 const STOP_PATIENCE_MS = 5_000;
-/** The largest body: a whole snapshot by POST /api/import. */
+/** Maximum request body size, which must fit a whole snapshot sent to POST /api/import. */
 const MAX_BODY_BYTES = 4 * 1024 ** 3;
 
 function log(line: string): void {
@@ -43,11 +46,11 @@ async function openDatabase(settings: Settings): Promise<Database> {
 
 function leave(error: Error): void {
   log(`stopped: ${error.message}`);
-  // As the real one: it lost the lease in good order, and exits with success.
+  // Like the real backend, treat a lost lease as a clean shutdown.
   process.exit(0);
 }
 
-/** What a crash is to everybody else: an exit without a word. */
+/** Simulates a crash: logs the reason and exits with 1, without notifying clients. */
 function crash(why: string): never {
   log(why);
   process.exit(1);
@@ -68,7 +71,10 @@ async function openStore(settings: Settings): Promise<DocumentStore> {
   }
 }
 
-/** A database keeps to the object store it began with: its files would be nowhere otherwise. */
+/**
+ * Records the database's object store at the first start, and throws if it changes later, because stored files would be
+ * missing.
+ */
 async function bindObjects(store: DocumentStore, place: string): Promise<void> {
   const bound = await store.fact("objects");
   if (bound === undefined) await store.setFact("objects", place);
@@ -129,7 +135,7 @@ async function main(): Promise<void> {
       },
     });
 
-  // Longer than any call but an import's, which answers as it goes.
+  // The idle timeout (seconds) exceeds every request except an import, which responds as it progresses.
   const common = { hostname: "0.0.0.0", idleTimeout: 255, maxRequestBodySize: MAX_BODY_BYTES };
   const api = Bun.serve<{ session?: SyncSession; timer?: ReturnType<typeof setInterval> }, never>({
     ...common,

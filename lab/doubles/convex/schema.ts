@@ -1,6 +1,6 @@
 import { FEED_RECORDS } from "../../../contracts/markets";
 
-/** The tables and indexes of the app's schema (convex/schema.ts). Other tables come into being by their first document. */
+/** The tables and indexes of the app's schema (convex/schema.ts). Other tables are created on their first write. */
 export const INDEXES: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   ...Object.fromEntries(
     Object.values(FEED_RECORDS).map(({ table, time }) => [table, { [`by_pair_${time}`]: ["pair", time] }]),
@@ -16,5 +16,5 @@ export const INDEXES: Readonly<Record<string, Readonly<Record<string, readonly s
   sync_runs: { by_run_id: ["id"], by_started_at: ["started_at"], by_source_id_started_at: ["source_id", "started_at"] },
 };
 
-/** Files' metadata; a system table, in snapshots only with file storage. */
+/** System table of file metadata. A snapshot contains it only if file storage is included. */
 export const STORAGE_TABLE = "_storage";

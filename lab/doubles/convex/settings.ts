@@ -1,29 +1,32 @@
-/** The environment, read as the real backend reads it. */
+/** Reads the Convex double's settings from the same environment variables as the real backend. */
 import { createHash } from "node:crypto";
 import type { Bucket } from "./objects/objects";
 import { importFaultsFrom, type ImportFaults } from "./transfer/faults";
 
 export interface Settings {
   readonly instanceName: string;
-  /** 32 bytes. */
+  /** INSTANCE_SECRET, decoded to 32 bytes. */
   readonly instanceSecret: Buffer;
-  /** Base of the URLs of files. */
+  /** Base URL of the API, used in file URLs. */
   readonly cloudOrigin: string;
-  /** Where HTTP actions would be. */
+  /** Base URL of HTTP actions, which the double does not implement. */
   readonly siteOrigin: string;
-  /** DOUBLE_API_PORT and DOUBLE_SITE_PORT, for a process without a container of its own. */
+  /** Listening ports. DOUBLE_API_PORT and DOUBLE_SITE_PORT override them for a process without its own container. */
   readonly ports: { readonly api: number; readonly site: number };
-  /** DOUBLE_DATA_FOLDER: documents and files of an instance without Postgres and S3. */
+  /** DOUBLE_DATA_FOLDER: folder for documents and files when Postgres or S3 is not configured. */
   readonly dataFolder: string;
-  /** DOUBLE_NEEDS_DEPLOY: functions are there only when their module was deployed. */
+  /** DOUBLE_NEEDS_DEPLOY: whether a function can be called only after its module is deployed. */
   readonly needsDeploy: boolean;
-  /** DOUBLE_TABLE_SUMMARIES_AFTER: for so many seconds after the start tables cannot be counted, as after a real start. */
+  /**
+   * DOUBLE_TABLE_SUMMARIES_AFTER: seconds after startup during which table sizes are unavailable, as in the real
+   * backend.
+   */
   readonly tableSummariesAfter: number;
-  /** DOUBLE_IMPORT_FAULTS. */
+  /** DOUBLE_IMPORT_FAULTS: faults to inject into imports. */
   readonly importFaults: ImportFaults;
-  /** Without it, documents are kept in SQLite in the data folder. */
+  /** Postgres connection. If unset, documents are stored in SQLite in the data folder. */
   readonly postgres?: { readonly url: string; readonly maxConnections: number; readonly tls: boolean };
-  /** Without it, files are kept in the data folder. */
+  /** S3 connection. If unset, files are stored in the data folder. */
   readonly s3?: {
     readonly endpoint: string;
     readonly region: string;
@@ -31,11 +34,11 @@ export interface Settings {
     readonly secretAccessKey: string;
     readonly buckets: Readonly<Record<Bucket, string>>;
   };
-  /** What was left out, and what it led to; to be logged. */
+  /** Warnings to log about missing settings and their consequences. */
   readonly notes: readonly string[];
 }
 
-/** Any one missing makes the backend keep files on local disk, as the real one does. */
+/** Variables required for S3. If any is missing, files are stored on local disk, as in the real backend. */
 const S3_KEYS = [
   "AWS_REGION",
   "AWS_ACCESS_KEY_ID",
@@ -47,10 +50,10 @@ const S3_KEYS = [
   "S3_STORAGE_SEARCH_BUCKET",
 ] as const;
 
-/** The real image's. */
+/** Default ports, the same as the real image's. */
 const PORTS = { api: 3210, site: 3211 } as const;
 
-/** Where the real image keeps its data. */
+/** Default data folder, the same as the real image's. */
 const DATA_FOLDER = "/convex/data";
 
 type Env = Readonly<Record<string, string | undefined>>;
@@ -83,7 +86,10 @@ function portFrom(env: Env, key: string, usual: number): number {
   return port;
 }
 
-/** The instance's database has its name with - as _; the URL must have no path of its own. */
+/**
+ * Reads the Postgres settings. POSTGRES_URL must have no path: the database name is the instance name with `-` replaced
+ * by `_`.
+ */
 function postgresFrom(env: Env, instanceName: string, notes: string[]): Settings["postgres"] {
   if (!env.POSTGRES_URL) {
     notes.push("documents on local disk, which is lost with the container: POSTGRES_URL not set");
@@ -100,11 +106,11 @@ function postgresFrom(env: Env, instanceName: string, notes: string[]): Settings
     throw new Error(
       `POSTGRES_MAX_CONNECTIONS is ${JSON.stringify(env.POSTGRES_MAX_CONNECTIONS)}: it must be a whole number from 1`,
     );
-  // On for any non-empty value, "false" included.
+  // Any non-empty DO_NOT_REQUIRE_SSL disables TLS, even "false".
   return { url: url.href, maxConnections, tls: !env.DO_NOT_REQUIRE_SSL };
 }
 
-/** @throws Error that names the key, what is wrong with it and what it must be */
+/** Reads the settings from the environment. @throws Error that names the invalid variable and its expected format */
 export function settingsFrom(env: Env): Settings {
   const instanceName = env.INSTANCE_NAME || "convex-self-hosted";
   if (!/^[a-z0-9][a-z0-9-]*$/.test(instanceName))
@@ -138,7 +144,9 @@ export function settingsFrom(env: Env): Settings {
   };
 }
 
-/** A key for signing upload URLs; of the instance, so a URL survives a restart. */
+/**
+ * Returns the key that signs upload URLs. It is derived from the instance secret, so URLs stay valid across restarts.
+ */
 export function uploadKey({ instanceSecret }: Settings): Buffer {
   return createHash("sha256").update(instanceSecret).update("upload url").digest();
 }

@@ -1,4 +1,4 @@
-/** File storage: metadata in the table _storage, contents among the objects. */
+/** Convex file storage: metadata is in the table _storage, and contents are in the object store. */
 import { createHash, createHmac, randomUUID, timingSafeEqual } from "node:crypto";
 import type { Files } from "./functions/definition";
 import type { Objects } from "./objects/objects";
@@ -8,16 +8,16 @@ import type { DocumentStore } from "./store/store";
 import { fieldsOf } from "./values/document";
 import type { Fields } from "./values/value";
 
-/** Convex's own: an upload URL is good for an hour. */
+/** Lifetime of an upload URL: one hour, as in Convex. */
 const UPLOAD_URL_SECONDS = 3600;
 
-/** What a document of the table _storage says. */
+/** A stored file's metadata, from the table _storage. */
 export interface FileEntry {
-  /** The last part of the file's URL; it survives export and import. */
+  /** Last segment of the file's URL. Export and import preserve it. */
   readonly internalId: string;
-  /** The object that holds the content; an import puts it under a new name. */
+  /** Key of the object that holds the content. An import assigns a new key. */
   readonly storageKey: string;
-  /** Base64. */
+  /** SHA-256 of the content, in base64. */
   readonly sha256: string;
   readonly size: number;
   readonly contentType: string | null;
@@ -48,7 +48,7 @@ export class StorageFiles implements Files {
 
   async store(content: Uint8Array, contentType: string): Promise<string> {
     const internalId = randomUUID();
-    // The object first: metadata without a file would be a broken link, a file without metadata only takes room.
+    // Write the object first: metadata without an object is a broken link, while an orphaned object only wastes space.
     await this.objects.put("files", internalId, content, contentType);
     const fields = fileFields({
       internalId,
@@ -82,7 +82,7 @@ export class StorageFiles implements Files {
     return `${this.origin}/api/storage/upload?token=${claim}.${this.sign(claim)}`;
   }
 
-  /** Whether a token was made by uploadUrl and is not past its hour. */
+  /** Returns whether a token was issued by `uploadUrl` and has not expired. */
   mayUpload(token: string, now = Date.now()): boolean {
     const [, claim, signature] = /^(\d+\.[0-9a-f-]+)\.([\w-]+)$/.exec(token) ?? [];
     if (!claim) return false;
@@ -90,7 +90,7 @@ export class StorageFiles implements Files {
     return given.length === right.length && timingSafeEqual(given, right) && Number(claim.split(".")[0]) * 1000 >= now;
   }
 
-  /** A stored file by the last part of its URL. */
+  /** Opens a stored file by the last segment of its URL. Returns undefined if it does not exist. */
   async open(
     internalId: string,
   ): Promise<{ stream: ReadableStream<Uint8Array>; contentType: string; size: number; sha256: string } | undefined> {

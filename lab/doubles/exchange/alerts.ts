@@ -1,6 +1,6 @@
-/** A double of what receives alerts and the dead-man's signal: it keeps what it is sent. */
+/** Double of the receiver of alerts and dead man's switch heartbeats. It records every request. */
 
-/** Beyond it the oldest go. */
+/** Maximum number of alerts, and of heartbeats, to keep. The oldest are dropped first. */
 const MOST_KEPT = 2_000;
 const MAX_BODY_CHARACTERS = 64 * 1024;
 const DOUBLE = { "x-gvfx-double": "alerts" };
@@ -9,9 +9,9 @@ interface Kept {
   readonly at: string;
   readonly method: string;
   readonly source: string;
-  /** Tells the backup's heartbeat, `?of=backup`, from the guardian's. */
+  /** The query parameter `of`, which distinguishes the backup's heartbeat (`?of=backup`) from the guardian's. */
   readonly of?: string;
-  /** Whether a token came along; never which. */
+  /** Whether the request had an Authorization header. The token is never stored. */
   readonly authorized: boolean;
   readonly body: unknown;
 }
@@ -30,7 +30,7 @@ export class AlertSink {
     }
     if (pathname === "/alerts" && request.method === "POST")
       return json(await keep(this.kept.alerts, request, source, nowMs), 202);
-    // The guardian's dead-man's signal is a GET.
+    // Accept any method, because the guardian sends its heartbeat as a GET.
     if (pathname === "/heartbeat")
       return json(await keep(this.kept.heartbeats, request, source, nowMs), request.method === "GET" ? 200 : 202);
     return json({ error: `the double of the alert destination has no ${request.method} ${pathname}` }, 404);

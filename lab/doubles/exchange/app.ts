@@ -1,4 +1,4 @@
-/** What the exchange's double answers over HTTP, as a function of a request: the same in Bun, where it runs, and in Node, where it is tested. */
+/** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { ConnectionRecord } from "./connections";
 import { IdCounts, RequestCounts } from "./counting";
 import { Orders } from "./orders";
@@ -21,13 +21,14 @@ export class Exchange {
   readonly requests = new RequestCounts();
   readonly ids = new IdCounts();
   readonly record = new ConnectionRecord();
-  /** Whether the worker's double should place orders of its own, which the app's worker never does. */
+  /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrders = true;
 
   /**
-   * @param connections the WebSockets that are open now
-   * @param monotonic milliseconds of CLOCK_MONOTONIC
-   * @param known addresses that the API key is for. @default any
+   * @param connections returns the open WebSockets
+   * @param monotonic returns CLOCK_MONOTONIC in milliseconds
+   * @param allowedAddresses the API key's IP allowlist.
+   * @default any address
    */
   constructor(
     private readonly connections: () => readonly Connection[],
@@ -53,14 +54,14 @@ export class Exchange {
       };
       return json(url.pathname === ORDER_PATH ? this.orders.call(signed, nowMs) : this.orders.open(signed));
     }
-    // Answers as the sites do that tell a client its public address.
+    // Returns the caller's address, like a public IP lookup service.
     if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE });
     if (url.pathname === PROFILE_PATH)
       return new Response(profilePage(url, nowMs), { headers: { ...DOUBLE, "content-type": "text/html" } });
     return this.lab(request, url, source, nowMs);
   }
 
-  /** What the double says of itself. */
+  /** Handles the health check and the inspection routes under /lab. */
   private async lab(
     request: Request,
     { pathname, searchParams }: URL,
@@ -118,7 +119,7 @@ function numberOf(text: string | null): number | undefined {
   return Number.isFinite(value) ? value : undefined;
 }
 
-/** BingX takes them in the query or as a form. */
+/** Returns a signed request's parameters, which BingX accepts in the query string or as a form body. */
 async function signedParameters(request: Request, url: URL): Promise<URLSearchParams> {
   const params = new URLSearchParams(url.searchParams);
   if (request.method === "POST" && !params.has("signature"))

@@ -1,19 +1,25 @@
-/** WebSockets that were opened and closed, with monotonic stamps, so two workers at once show. */
+/** Logs WebSocket connections with monotonic timestamps, to detect workers that ran concurrently. */
 import type { Tick } from "./stream";
 
 export interface RecordedConnection {
-  /** Undefined for a client that does not say who it is. */
+  /** The worker's instance name, or undefined if the client has not identified itself. */
   readonly instance: string | undefined;
   readonly job: string | undefined;
-  /** Milliseconds of CLOCK_MONOTONIC. */
+  /** Time at which the connection opened, in milliseconds of CLOCK_MONOTONIC. */
   readonly openedAt: number;
-  /** When the client last said that it ran, by its own stamp: what lay in a buffer of a dead one's socket is old. */
+  /**
+   * Send time of the client's last heartbeat. The receive time would mislead, because a dead client's messages may
+   * arrive late.
+   */
   readonly heardAt: number;
-  /** Null while it is open. A client that was cut off stays open until the exchange misses its answers. */
+  /**
+   * Time at which the connection closed, or null while it is open. An unreachable client counts as open until its pings
+   * time out.
+   */
   readonly closedAt: number | null;
 }
 
-/** A day of reconnects every 20 s. */
+/** Maximum number of logged connections: a day of reconnecting every 20 s. */
 const MOST_CONNECTIONS = 5_000;
 
 export class ConnectionRecord {
@@ -34,14 +40,14 @@ export class ConnectionRecord {
     if (known) this.all.set(id, { ...known, closedAt: at });
   }
 
-  /** Those of which something was heard at that time or later, in the order in which they were opened. */
+  /** Returns the connections that were open or sent a heartbeat at or after `at`, in the order they were opened. */
   since(at: number): RecordedConnection[] {
     return [...this.all.values()].filter(
       ({ heardAt, closedAt }) => heardAt >= at || closedAt === null || closedAt >= at,
     );
   }
 
-  /** Forgets those that are closed. */
+  /** Removes closed connections from the log. */
   reset(): void {
     for (const [id, { closedAt }] of this.all) if (closedAt !== null) this.all.delete(id);
   }

@@ -1,8 +1,8 @@
-/** What arrived: requests by method and path, and ids that others report, so a repetition shows. */
+/** Counts requests by method and path, and counts reported request ids, to detect duplicates. */
 
-/** Paths beyond it are counted together: a scan of made-up paths must not fill the memory. */
+/** Maximum number of distinct paths. Further paths count as "other", so that a path scan cannot exhaust memory. */
 const MOST_PATHS = 1_000;
-/** An hour of a load of 50 ids a second. */
+/** Maximum number of ids to keep: an hour at 50 ids per second. */
 const MOST_IDS = 200_000;
 
 export class RequestCounts {
@@ -25,17 +25,17 @@ export class RequestCounts {
 
 interface Seen {
   count: number;
-  /** Who reported it, for example an api instance, with how often. */
+  /** Number of reports by reporter, such as an API instance. */
   readonly reporters: Map<string, number>;
   readonly firstAt: string;
 }
 
 export interface IdReport {
-  /** Reports in all. */
+  /** Total number of reports, including duplicates. */
   readonly received: number;
-  /** Different ids that are remembered. */
+  /** Number of distinct ids still in memory. */
   readonly ids: number;
-  /** Ids that are no longer remembered. */
+  /** Number of ids evicted from memory. */
   readonly forgotten: number;
   readonly duplicates: readonly {
     readonly id: string;
@@ -45,13 +45,13 @@ export interface IdReport {
   }[];
 }
 
-/** Counts ids across everyone who reports them: several instances of the api, before and after a restart. */
+/** Counts request ids across all reporters, such as several API instances before and after a restart. */
 export class IdCounts {
   private readonly seen = new Map<string, Seen>();
   private received = 0;
   private forgotten = 0;
 
-  /** @returns how often the id has been reported, this time included */
+  /** Records an id. @returns how often it has been reported, including this time */
   add(id: string, reporter: string, nowMs: number): number {
     this.received += 1;
     const entry = this.seen.get(id) ?? {
@@ -69,7 +69,7 @@ export class IdCounts {
     return entry.count;
   }
 
-  /** @param prefix only ids that begin so, for example those of one load */
+  /** Returns totals and duplicates. @param prefix selects ids by prefix, such as those of one load test */
   report(prefix = ""): IdReport {
     const chosen = [...this.seen].filter(([id]) => id.startsWith(prefix));
     return {

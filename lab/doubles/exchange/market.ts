@@ -1,10 +1,13 @@
-/** What the double trades, and at which price: everything follows from the time, so two readers always agree. */
+/**
+ * Symbols and simulated market data of the exchange double. All data is a function of time, so two readers always
+ * agree.
+ */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { symbolOf } from "../backend/pairs";
 
-/** Listed, but not in the default catalog, so that adding a pair can be rehearsed. */
+/** A pair that the double lists but the default catalog lacks, for rehearsing the addition of a pair. */
 const SPARE_PAIR = "LINK-USDT";
-/** The listed symbols, without repetition: the app asks for both Gold-USDT and XAUTUSDT as XAUT-USDT. */
+/** The listed symbols, deduplicated: the app maps both Gold-USDT and XAUTUSDT to XAUT-USDT. */
 export const SYMBOLS: readonly string[] = [...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(symbolOf))];
 
 const BASE: Readonly<Record<string, number>> = {
@@ -19,9 +22,9 @@ const BASE: Readonly<Record<string, number>> = {
   [SPARE_PAIR]: 13,
 };
 
-/** A trade every half second: ids count them, so one that is missing shows. */
+/** Interval between simulated trades. Their ids are consecutive, so a missing trade is detectable. */
 export const TRADE_INTERVAL_MS = 500;
-/** Before, nothing was traded: who goes back for ever finds an end. */
+/** Start of the market's history, which ensures that a backfill terminates. */
 export const LISTED_AT = Date.UTC(2021, 0, 1);
 /** The exchange settles funding every eight hours. */
 export const FUNDING_INTERVAL_MS = 8 * 3_600_000;
@@ -34,7 +37,7 @@ const UNITS: Readonly<Record<string, number>> = {
   M: 2_592_000_000,
 };
 
-/** Milliseconds of an interval such as "1m" or "4h"; undefined when it is none. A month has 30 days. */
+/** Converts an interval such as "1m" or "4h" to milliseconds, or undefined if it is invalid. A month has 30 days. */
 export function intervalMs(interval: string): number | undefined {
   const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);
   return match ? Number(match[1]) * UNITS[match[2]] : undefined;
@@ -45,7 +48,10 @@ export function pricePrecision(symbol: string): number {
   return Math.max(2, 5 - Math.floor(Math.log10(BASE[symbol] ?? 1)));
 }
 
-/** Price of a symbol at a time, in USDT. Slow and fast waves: it moves within a second and stays within 3 %. */
+/**
+ * Returns a symbol's price in USDT at a given time. It is a sum of sine waves that changes within a second and stays
+ * within 3 % of the base price.
+ */
 export function priceAt(symbol: string, atMs: number): number {
   const base = BASE[symbol] ?? 1;
   const phase = SYMBOLS.indexOf(symbol);
@@ -66,7 +72,9 @@ export interface Candle {
   readonly volume: number;
 }
 
-/** The candle that opens at a time; the newest one closes at `nowMs` so far. Each opens where the one before it closed. */
+/**
+ * Returns the candle that opens at `openTime`, at the previous candle's close. An unfinished candle extends to `nowMs`.
+ */
 export function candleAt(symbol: string, openTime: number, lengthMs: number, nowMs: number): Candle {
   const end = Math.min(openTime + lengthMs, Math.max(nowMs, openTime));
   const prices = [0, 0.2, 0.4, 0.6, 0.8, 1].map((part) => priceAt(symbol, openTime + part * (end - openTime)));
@@ -81,7 +89,10 @@ export function candleAt(symbol: string, openTime: number, lengthMs: number, now
   };
 }
 
-/** Candles whose opening lies in [from, to], oldest first, at most `limit` of them: the newest, or the oldest when only a start is given. */
+/**
+ * Returns up to `limit` candles that open in [from, to], oldest first. It selects the newest ones, or the oldest if
+ * only `from` is given.
+ */
 export function candles(
   symbol: string,
   lengthMs: number,
@@ -105,7 +116,7 @@ export interface Trade {
   readonly isBuyerMaker: boolean;
 }
 
-/** The trade with a number; they are numbered from 1970 on without a gap. */
+/** Returns the trade with the given id. Trades are numbered consecutively from the Unix epoch. */
 export function trade(symbol: string, id: number): Trade {
   const at = id * TRADE_INTERVAL_MS;
   return {
@@ -117,10 +128,10 @@ export function trade(symbol: string, id: number): Trade {
   };
 }
 
-/** Number of the last trade that has happened. */
+/** Returns the id of the most recent trade. */
 export const lastTradeId = (nowMs: number): number => Math.floor(nowMs / TRADE_INTERVAL_MS);
 
-/** Levels of the order book, best price first; text, as the exchange sends it. */
+/** Returns the order book's levels, best price first, as strings like the real exchange. */
 export function book(
   symbol: string,
   levels: number,
@@ -137,12 +148,12 @@ export function book(
   return { bids: each.map(level(-1)), asks: each.map(level(1)) };
 }
 
-/** Open contracts of a symbol. */
+/** Returns a symbol's simulated number of open contracts. */
 export const openInterest = (symbol: string, nowMs: number): number =>
   Number((10_000 + 100 * Math.sin(nowMs / 600_000 + SYMBOLS.indexOf(symbol))).toFixed(2));
-/** Rate of the settlement at a time. */
+/** Returns a symbol's simulated funding rate at a given time. */
 export const fundingRate = (symbol: string, atMs: number): number =>
   Number((0.0001 * Math.cos(atMs / FUNDING_INTERVAL_MS + SYMBOLS.indexOf(symbol))).toFixed(8));
-/** The index runs a little below the mark. */
+/** Returns a symbol's index price, which is slightly below its mark price. */
 export const indexPrice = (symbol: string, nowMs: number): number =>
   Number((priceAt(symbol, nowMs) * 0.9998).toFixed(pricePrecision(symbol)));

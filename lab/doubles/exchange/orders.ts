@@ -1,8 +1,8 @@
-/** Orders: every one that arrives is kept, so one which arrives twice shows. */
+/** Order endpoints of the exchange double. Every order is recorded, so duplicates are detectable. */
 import { priceAt, SYMBOLS } from "./market";
 import { failure, success, type Envelope } from "./rest";
 
-/** Beyond it the oldest are forgotten, and counted as such. */
+/** Maximum number of orders to keep. Older ones are dropped and reported as `forgotten`. */
 const MOST_ORDERS = 50_000;
 
 export interface Order {
@@ -13,16 +13,16 @@ export interface Order {
   readonly positionSide: string;
   readonly type: string;
   readonly quantity: number;
-  /** It can only close a position. */
+  /** Whether the order can only reduce a position. */
   readonly reduceOnly: boolean;
   readonly price: number;
   status: "FILLED" | "CANCELLED";
   readonly receivedAt: string;
-  /** The same in milliseconds of CLOCK_MONOTONIC. */
+  /** Time of receipt, in milliseconds of CLOCK_MONOTONIC. */
   readonly at: number;
-  /** Address that sent it. */
+  /** IP address of the sender. */
   readonly source: string;
-  /** Its User-Agent: the double of the worker puts its instance there. */
+  /** The request's User-Agent, which the worker double sets to its instance name. */
   readonly agent: string | null;
 }
 
@@ -32,21 +32,21 @@ export interface SignedRequest {
   readonly apiKey: string | null;
   readonly source: string;
   readonly agent: string | null;
-  /** Milliseconds of CLOCK_MONOTONIC. */
+  /** Time of receipt, in milliseconds of CLOCK_MONOTONIC. */
   readonly at: number;
 }
 
-/** A market order is filled at once, at the price of the moment. */
+/** Records market orders and fills each immediately at the current price. */
 export class Orders {
   private readonly all: Order[] = [];
   private received = 0;
-  /** How often a signed request came from an address that the key is not for, by address. */
+  /** Number of signed requests rejected by the IP allowlist, by source address. */
   private refusedBySource: Record<string, number> = {};
 
-  /** @param known addresses that the API key is for. @default any */
+  /** @param allowedAddresses the API key's IP allowlist. @default any address */
   constructor(private readonly known?: readonly string[]) {}
 
-  /** Answers POST, GET and DELETE of /openApi/swap/v2/trade/order. */
+  /** Handles POST, GET and DELETE of /openApi/swap/v2/trade/order. */
   call(request: SignedRequest, nowMs: number): Envelope {
     const { method, params } = request;
     const refused = this.refusal(request);
@@ -58,7 +58,7 @@ export class Orders {
     return success({ order: shown(order) });
   }
 
-  /** What is open: nothing, for every order is filled at once. */
+  /** Lists open orders. The list is always empty, because every order is filled immediately. */
   open(request: SignedRequest): Envelope {
     return this.refusal(request) ?? success({ orders: [] });
   }
@@ -105,8 +105,9 @@ export class Orders {
   }
 
   /**
-   * Everything received, and how often each client order id came.
-   * @param since only orders that came later, by their monotonic stamp, and duplicates among them. @default all
+   * Returns the received orders, with counts per client order id.
+   * @param since monotonic time that limits the report to later orders and their duplicates.
+   * @default all orders
    */
   report(since = -Infinity): {
     received: number;
@@ -123,7 +124,7 @@ export class Orders {
     const orders = since === -Infinity ? this.all : this.all.filter(({ at }) => at >= since);
     const recent = new Set(orders.map(({ clientOrderId }) => clientOrderId));
     for (const order of this.all) {
-      // One that came again counts with the first of its kind, however long ago that was.
+      // A recent order counts as a duplicate of any earlier order with its id, however old.
       if (!recent.has(order.clientOrderId)) continue;
       bySource[order.source] = (bySource[order.source] ?? 0) + 1;
       if (order.clientOrderId) groups.set(order.clientOrderId, [...(groups.get(order.clientOrderId) ?? []), order]);
@@ -151,11 +152,14 @@ export class Orders {
   }
 }
 
-/** BingX spells it clientOrderID, the app clientOrderId. */
+/** Returns the client order id parameter, which BingX spells clientOrderID and the app clientOrderId. */
 const clientIdOf = (params: URLSearchParams): string | null =>
   params.get("clientOrderId") ?? params.get("clientOrderID");
 
-/** That the key and the signature are there is checked; what they are is not: the double knows no keys. */
+/**
+ * Returns an error if the API key, signature or timestamp is missing. Their values are not verified, because the double
+ * has no keys.
+ */
 function unsigned({ params, apiKey }: SignedRequest): Envelope | undefined {
   if (!apiKey) return failure(100413, "Incorrect apiKey: the header X-BX-APIKEY is missing");
   if (!params.get("signature")) return failure(100001, "signature verification failed: the signature is missing");

@@ -1,7 +1,7 @@
-/** A double of a TradingView profile page with one idea, by the attributes that the app's parser selects. */
+/** Double of a TradingView profile page with one idea, marked up with the attributes that the app's parser selects. */
 export const PROFILE_PATH = "/tradingview/profile";
 
-/** The idea links to this same page, so the app has no reason to call TradingView. */
+/** Returns the profile page's HTML. The idea links back to this page, so that the app never contacts TradingView. */
 export function profilePage(url: URL, nowMs: number): string {
   return `<!doctype html>
 <article>

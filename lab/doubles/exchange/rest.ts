@@ -1,4 +1,4 @@
-/** Market data by REST: paths, parameters and field names of BingX's swap API, as the app reads them. */
+/** REST market data endpoints, with the paths, parameters and field names of BingX's swap API that the app uses. */
 import {
   book,
   candles,
@@ -15,7 +15,7 @@ import {
   trade,
 } from "./market";
 
-/** BingX answers 200 and says in `code` what is wrong. */
+/** Body of a BingX response. The HTTP status is 200 even for errors, which have a non-zero `code`. */
 export interface Envelope {
   readonly code: number;
   readonly msg: string;
@@ -24,7 +24,7 @@ export interface Envelope {
 
 export const success = (data: unknown): Envelope => ({ code: 0, msg: "", data });
 export const failure = (code: number, msg: string): Envelope => ({ code, msg });
-/** The app recognises an unknown symbol by "not exist". */
+/** Returns the error for an unknown symbol, which the app recognizes by the text "not exist". */
 const unknownSymbol = (symbol: string): Envelope => failure(109425, `${symbol || "symbol"} not exist`);
 const badParameter = (what: string): Envelope => failure(109400, what);
 
@@ -53,7 +53,7 @@ const klines: Quote = (symbol, params, nowMs) => {
     { from: timeOf(params, "startTime"), to: timeOf(params, "endTime"), limit: limitOf(params, 500, MAX_CANDLES) },
     nowMs,
   );
-  // Newest first, as the exchange has it.
+  // The real exchange returns the newest candle first.
   return success(
     rows.reverse().map((c) => ({
       open: text(c.open),
@@ -138,7 +138,7 @@ const contract = (symbol: string): object => ({
   status: 1,
 });
 
-/** Without a symbol it lists all contracts. */
+/** Returns one symbol's contract, or all contracts if no symbol is given. */
 const contracts: Quote = (symbol, params) => success((params.has("symbol") ? [symbol] : SYMBOLS).map(contract));
 
 const QUOTES: Readonly<Record<string, Quote>> = {
@@ -153,7 +153,7 @@ const QUOTES: Readonly<Record<string, Quote>> = {
   "/openApi/swap/v2/quote/contracts": contracts,
 };
 
-/** The answer to a question about the market; undefined when the path is none. */
+/** Handles a market data request. Returns undefined if the path is not a market data endpoint. */
 export function quote(path: string, params: URLSearchParams, nowMs: number): Envelope | undefined {
   if (!Object.hasOwn(QUOTES, path))
     return path === "/openApi/swap/v2/server/time" ? success({ serverTime: nowMs }) : undefined;

@@ -1,4 +1,7 @@
-/** The double of the exchange on 8080 (REST, WebSocket on any path with an upgrade) and of the alert destination on 8081. */
+/**
+ * Entry point of the exchange double (port 8080: REST, and WebSocket on any path) and the alert receiver double (port
+ * 8081).
+ */
 import { monotonicClock } from "../clock";
 import { AlertSink } from "./alerts";
 import { Exchange, type Connection } from "./app";
@@ -12,15 +15,15 @@ interface Client {
   pongAt: number;
 }
 
-/** The exchange hangs up on a client that answers no ping. */
+/** Time without a pong after which a client is disconnected. */
 const PONG_PATIENCE_MS = 6 * PING_MS;
-/** One client cannot take all memory. */
+/** Maximum number of subscriptions per client, to bound memory use. */
 const MOST_TOPICS = 1_000;
 
 const monotonic = await monotonicClock();
 let connected = 0;
 const sockets = new Set<Bun.ServerWebSocket<Client>>();
-/** Topics that have listeners, with the time of the last message. */
+/** Topics that have subscribers, with the time of their last message. */
 const live = new Map<string, { readonly topic: Topic; sentMs: number; listeners: number }>();
 const zipped = (text: string) => Bun.gzipSync(new TextEncoder().encode(text), { level: 1 });
 const PING = zipped("Ping");
@@ -118,7 +121,7 @@ const alerts = Bun.serve({
 setInterval(() => {
   const now = Date.now();
   for (const entry of live.values()) {
-    // Compressed once for all listeners.
+    // Each message is compressed once and published to all subscribers.
     for (const at of dueTimes(entry.topic, entry.sentMs, now)) {
       server.publish(entry.topic.dataType, zipped(JSON.stringify(entry.topic.message(at))));
       entry.sentMs = at;

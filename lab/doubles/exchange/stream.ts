@@ -1,19 +1,19 @@
-/** Market data by WebSocket: data types, messages and rhythm. */
+/** WebSocket market data: topics, message formats and send intervals. */
 import { book, candleAt, intervalMs, lastTradeId, priceAt, SYMBOLS, trade, TRADE_INTERVAL_MS } from "./market";
 
-/** Data that always changes is sent ten times a second: a gap of a tenth of a second is visible. */
+/** Send interval of continuously changing data, short enough to reveal a gap of 100 ms. */
 const FAST_MS = 100;
-/** A candle's newest state; more often would only repeat it. */
+/** Send interval of the current candle. A shorter one would only repeat data. */
 const CANDLE_MS = 1_000;
 /** The exchange pings each client every five seconds. */
 export const PING_MS = 5_000;
 
-/** Something that can be subscribed to. */
+/** A WebSocket topic that clients can subscribe to. */
 export interface Topic {
   readonly dataType: string;
-  /** Milliseconds between messages; they are sent at whole multiples of it, for all listeners alike. */
+  /** Milliseconds between messages. They are sent to all subscribers at multiples of this interval. */
   readonly everyMs: number;
-  /** The message that is due at a time. */
+  /** Returns the topic's message for a given time. */
   readonly message: (atMs: number) => object;
 }
 
@@ -70,7 +70,7 @@ const klineData =
 
 const DEPTH_LEVELS = [5, 10, 20, 50, 100];
 
-/** The topic of a data type such as "BTC-USDT@kline_1m"; undefined when there is none. */
+/** Returns the topic for a data type such as "BTC-USDT@kline_1m", or undefined if it is unknown. */
 export function topicOf(dataType: string): Topic | undefined {
   const [symbol, kind, speed] = dataType.split("@");
   if (!SYMBOLS.includes(symbol) || !kind) return undefined;
@@ -95,10 +95,13 @@ const SIMPLE: Readonly<Record<string, { readonly everyMs: number; readonly data:
   bookTicker: { everyMs: FAST_MS, data: bookTickerData },
 };
 
-/** Milliseconds between two looks at what is due: the fastest topic's rhythm. */
+/** Interval at which the server checks for due messages. It equals the interval of the fastest topic. */
 export const BEAT_MS = FAST_MS;
 
-/** The times in (lastMs, nowMs] at which a topic sends. When several were missed: the newest only, but every trade. */
+/**
+ * Returns the send times of a topic in (lastMs, nowMs]: only the newest, except for trades, of which up to 100 are
+ * caught up.
+ */
 export function dueTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: number): number[] {
   const newest = Math.floor(nowMs / everyMs) * everyMs;
   if (newest <= lastMs) return [];
@@ -107,7 +110,7 @@ export function dueTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: nu
   return Array.from({ length: missed }, (_, i) => newest - (missed - 1 - i) * everyMs).filter((at) => at > lastMs);
 }
 
-/** What a worker of the backend's double says ten times a second, with its own monotonic stamp. */
+/** Heartbeat that the worker double sends ten times a second, with its own monotonic timestamp. */
 export interface Tick {
   readonly kind: "tick";
   readonly instance: string;
@@ -115,7 +118,10 @@ export interface Tick {
   readonly at: number;
 }
 
-/** What a client asked: {"id","reqType":"sub"|"unsub","dataType"}, the answer to a ping, or that it runs. */
+/**
+ * Parses a client message: {"id","reqType":"sub"|"unsub","dataType"}, a pong or a heartbeat. Returns undefined for
+ * anything else.
+ */
 export function parseRequest(
   text: string,
 ): { readonly id: string; readonly kind: "sub" | "unsub"; readonly dataType: string } | Tick | "pong" | undefined {

@@ -1,9 +1,9 @@
-/** What the double answers, as a function of a request: the same in Bun, where it runs, and in Node, where it is tested. */
+/** Request handler of the frontend double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import type { FrontendSettings } from "./environment";
 import { page, script, SCRIPT_PATH } from "./pages";
 import { PROXY_PREFIX, proxyCall } from "./proxy";
 
-/** Says on every answer that the double makes by itself what made it. */
+/** Header that identifies the double in the responses that it generates itself. */
 const DOUBLE = { "x-gvfx-double": "frontend" };
 
 export async function answer(request: Request, settings: FrontendSettings): Promise<Response> {

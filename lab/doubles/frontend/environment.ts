@@ -1,10 +1,12 @@
-/** The frontend's settings. Unlike the app, the double refuses values that break the contract instead of falling back. */
+/**
+ * The frontend's settings. The double rejects values that violate the contract, whereas the app falls back to defaults.
+ */
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
 import type { AppService } from "../../../contracts/services";
 
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
-/** Everything in a process's environment that breaks the app's contract for a service: one sentence each. */
+/** Returns one message per violation of the app's environment contract for a service. */
 export function contractBreaches(service: AppService, env: ProcessEnv): string[] {
   const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
@@ -15,21 +17,21 @@ export function contractBreaches(service: AppService, env: ProcessEnv): string[]
 }
 
 export interface FrontendSettings {
-  /** Where /api/backend/* goes; undefined: the host that the browser asked, port 8787, as the app has it. */
+  /** Upstream URL for /api/backend/*. If undefined, port 8787 of the requested host is used, as in the app. */
   readonly apiBaseUrl: string | undefined;
   readonly apiToken: string | undefined;
-  /** Milliseconds after which the proxy gives up on a call. @default 45000, as the app has it */
+  /** Timeout of a proxied request, in milliseconds. @default 45000, as in the app */
   readonly proxyTimeoutMs: number;
   readonly goldPairs: readonly string[];
   readonly cryptoPairs: readonly string[];
 }
 
-/** What the app shows when it was built without a catalog (frontend/src/config/marketCatalog.ts of the app). */
+/** Pairs that the app shows if it was built without a catalog (its frontend/src/config/marketCatalog.ts). */
 export const BUILT_IN = { gold: "XAUTUSDT,PAXGUSDT", crypto: "ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT" };
 
 /**
- * Reads the settings.
- * @throws Error that lists every breach of the contract
+ * Reads the frontend's settings from the environment.
+ * @throws Error that lists every contract violation
  */
 export function frontendSettings(env: ProcessEnv): FrontendSettings {
   const errors = contractBreaches("frontend", env);

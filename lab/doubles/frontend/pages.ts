@@ -3,7 +3,7 @@ import { BUILT_IN, type FrontendSettings } from "./environment";
 
 export const SCRIPT_PATH = "/_next/static/chunks/double.js";
 
-/** Shows the newest candle of each pair, requested through the proxy. */
+/** Browser code that shows the newest candle of each pair, fetched through the proxy. */
 const RENDER = `
 for (const section of document.querySelectorAll("[data-section]")) {
   for (const pair of catalog[section.dataset.section]) {
@@ -17,7 +17,9 @@ for (const section of document.querySelectorAll("[data-section]")) {
   }
 }`;
 
-/** As in a build of the app, each inlined list stands beside the default pairs. */
+/**
+ * Returns the pages' script. As in a build of the app, it contains each inlined pair list next to the default pairs.
+ */
 export function script({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
   const list = (pairs: readonly string[], defaults: string): string =>
     `split(${JSON.stringify(pairs.join(","))},${JSON.stringify(defaults.split(","))})`;
@@ -25,7 +27,7 @@ export function script({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldP
 const catalog = { gold: ${list(goldPairs, BUILT_IN.gold)}, crypto: ${list(cryptoPairs, BUILT_IN.crypto)} };${RENDER}`;
 }
 
-/** The page of a path, or undefined when the double has none. */
+/** Returns the HTML for a path, or undefined if the double has no such page. */
 export function page(path: string): string | undefined {
   const sections = ["gold", "crypto"].filter((name) => path === "/" || path === `/${name}`);
   if (sections.length === 0) return undefined;

@@ -1,9 +1,9 @@
-/** /api/backend/*: the app's proxy (frontend/src/app/api/backend/[...path]/route.ts of the app), call for call. */
+/** Proxy for /api/backend/*, which behaves like the app's frontend/src/app/api/backend/[...path]/route.ts. */
 import type { FrontendSettings } from "./environment";
 
 export const PROXY_PREFIX = "/api/backend/";
 
-/** Headers that belong to one connection and are not passed on, either way. */
+/** Connection-specific headers, which are not forwarded in either direction. */
 const HOP_BY_HOP = [
   "connection",
   "keep-alive",
@@ -17,7 +17,7 @@ const HOP_BY_HOP = [
   "content-length",
 ];
 
-/** Where a request may go, in the order in which it is tried. More than one only when no address is configured. */
+/** Returns the upstream URLs to try for a request, in order. There are several only if no base URL is configured. */
 export function upstreamUrls(request: Request, apiBaseUrl: string | undefined): URL[] {
   const asked = new URL(request.url);
   const host = (request.headers.get("x-forwarded-host") ?? request.headers.get("host") ?? asked.host)
@@ -35,17 +35,17 @@ export function upstreamUrls(request: Request, apiBaseUrl: string | undefined): 
   });
 }
 
-/** The request's headers as the API gets them: with the token, unless the browser brought one of its own. */
+/** Returns the headers to send to the API. Adds the API token unless the browser sent an Authorization header. */
 export function forwardedHeaders(from: Headers, apiToken: string | undefined): Headers {
   const headers = new Headers(from);
   for (const name of HOP_BY_HOP) headers.delete(name);
-  // The body is passed on as it was read: a compressed one would lose its encoding on the way.
+  // Request an uncompressed response: fetch would decompress the body, which would then not match its Content-Encoding.
   headers.set("accept-encoding", "identity");
   if (apiToken && !headers.has("authorization")) headers.set("authorization", `Bearer ${apiToken}`);
   return headers;
 }
 
-/** Passes a call on. Answers 504 when the API is silent for too long and 502 when it cannot be reached. */
+/** Forwards a request to the API. Returns 504 if it times out, and 502 if the API is unreachable. */
 export async function proxyCall(request: Request, settings: FrontendSettings): Promise<Response> {
   const body = request.method === "GET" || request.method === "HEAD" ? undefined : await request.arrayBuffer();
   const headers = forwardedHeaders(request.headers, settings.apiToken);

@@ -1,4 +1,4 @@
-/** The double of the frontend, on PORT (3000), as `next start` has it. */
+/** Entry point of the frontend double. Like `next start`, it listens on PORT (3000). */
 import { answer } from "./app";
 import { frontendSettings } from "./environment";
 
@@ -14,7 +14,7 @@ const settings = (() => {
 const server = Bun.serve({
   port: Number(process.env.PORT ?? "3000"),
   hostname: "0.0.0.0",
-  // The proxy ends a silent call itself, after 45 s; Bun would after 10 s.
+  // The proxy has its own 45 s timeout; Bun would close an idle request after 10 s.
   idleTimeout: 0,
   fetch: (request) => answer(request, settings),
 });

@@ -1,4 +1,7 @@
-/** The double by itself: npx tsx lab/doubles/hcp/main.ts --port 8443 [--organization example-org] [--token …] */
+/**
+ * Runs the HCP Terraform double standalone: npx tsx lab/doubles/hcp/main.ts --port 8443 [--organization example-org]
+ * [--token …]
+ */
 import { parseArgs } from "node:util";
 import { HcpDouble } from "./server";
 

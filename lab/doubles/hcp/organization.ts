@@ -1,20 +1,24 @@
-/** One organization: projects, agent pools, workspaces, who reads whose state, and variables. go-tfe v1.111.2: organization.go, project.go, agent_pool.go, workspace.go, run_trigger.go, variable.go, variable_set.go. */
+/**
+ * An organization in the HCP Terraform double: projects, agent pools, workspaces, remote state consumers and variables.
+ * Based on go-tfe v1.111.2: organization.go, project.go, agent_pool.go, workspace.go, run_trigger.go, variable.go,
+ * variable_set.go.
+ */
 import { DONE, found, made, NOT_FOUND, page, refused, type Reply, type Request, type Route } from "./protocol";
 
 export interface Variable {
   readonly key: string;
   readonly value: string;
   readonly sensitive: boolean;
-  /** @default "env" */
+  /** Whether this is an environment variable or a Terraform variable. @default "env" */
   readonly category?: "env" | "terraform";
 }
 
 export interface VariableSet {
   readonly id: string;
   readonly name: string;
-  /** For every workspace of the organization. */
+  /** Whether the variable set applies to every workspace of the organization. */
   readonly global: boolean;
-  /** Ids. */
+  /** Ids of the projects that the variable set applies to. */
   readonly projects: readonly string[];
   readonly workspaces: readonly string[];
   readonly variables: readonly Variable[];
@@ -27,7 +31,7 @@ export interface Workspace {
   readers: string[];
   triggers: { readonly id: string; readonly source: string }[];
   variables: Variable[];
-  /** Whether another user holds the lock, and not the one with the double's token. */
+  /** Whether the workspace is locked by a user other than the owner of the double's token. */
   lockedByOther?: boolean;
 }
 
@@ -49,7 +53,7 @@ const DEFAULTS = {
   "working-directory": "",
   locked: false,
 };
-/** An administrator's. */
+/** Workspace permissions reported to every client: those of an administrator. */
 const PERMISSIONS = {
   "can-update": true,
   "can-lock": true,
@@ -62,14 +66,14 @@ const PERMISSIONS = {
 };
 
 export class Organization {
-  /** Ids by name. */
+  /** Project ids by name. */
   readonly projects = new Map<string, string>();
   readonly pools = new Map<string, string>([["on-the-tailnet", "apool-1"]]);
   readonly workspaces: Workspace[] = [];
   readonly variableSets: VariableSet[] = [];
   private serial = 0;
 
-  /** @param operations whether it runs Terraform itself; if not, the client does */
+  /** @param operations whether the organization runs Terraform remotely; otherwise the client runs it */
   constructor(
     readonly name: string,
     private readonly operations: boolean,
@@ -272,14 +276,14 @@ export class Organization {
 
   private share(workspace: Workspace, data: unknown, may: boolean): Reply {
     const named = (data as readonly { readonly id: string }[]).map(({ id }) => id);
-    // go-tfe sends neither with an empty list.
+    // go-tfe never sends an empty list when it adds or removes consumers.
     if (named.length === 0) return refused(422, "invalid attribute", "Data can't be blank");
     workspace.readers = [...workspace.readers.filter((id) => !named.includes(id)), ...(may ? named : [])];
     return DONE;
   }
 }
 
-/** The value of a sensitive one is never given. */
+/** Returns a variable's JSON:API resource. The value of a sensitive variable is null. */
 function variableDocument({ key, value, sensitive, category = "env" }: Variable, at: number): object {
   return { id: `var-${at}`, type: "vars", attributes: { key, value: sensitive ? null : value, sensitive, category } };
 }

@@ -1,21 +1,24 @@
-/** How HCP Terraform's API answers: JSON:API, lists in pages, refusals with a reason. go-tfe v1.111.2: tfe.go, request.go. */
+/**
+ * Response formats of HCP Terraform's API: JSON:API documents, pagination and errors. Based on go-tfe v1.111.2: tfe.go,
+ * request.go.
+ */
 
 export interface Request {
   readonly url: URL;
-  /** The `data` of a JSON:API document, or the bytes of a file. */
+  /** The `data` member of a JSON:API request body. File uploads use `bytes` instead. */
   readonly data: unknown;
   readonly bytes: Buffer;
 }
 
 export interface Reply {
   readonly status: number;
-  /** Sent as JSON; bytes are sent as they are. */
+  /** Response body. A Buffer is sent verbatim, anything else as JSON. */
   readonly body?: unknown;
-  /** The header of that name. */
+  /** Value of the Location header. */
   readonly location?: string;
 }
 
-/** Parts are what the path's groups have matched. */
+/** An API route. The handler's `parts` are the capture groups of the path pattern. */
 export type Route = readonly [method: string, path: RegExp, answer: (request: Request, ...parts: string[]) => Reply];
 
 export const found = (data: unknown): Reply => ({ status: 200, body: { data } });
@@ -25,10 +28,10 @@ export const DONE: Reply = { status: 204 };
 export function refused(status: number, title: string, detail?: string): Reply {
   return { status, body: { errors: [{ status: String(status), title, detail }] } };
 }
-/** Also the answer to a client that may not see the object. */
+/** The 404 response, which HCP Terraform also returns to a client that may not see an object. */
 export const NOT_FOUND = refused(404, "not found");
 
-/** @param most entries of a page, even if the request asks for more */
+/** Returns the requested page of a list. @param maxPageSize upper limit on the page size that the request asks for */
 export function page({ url }: Request, list: readonly object[], most: number): Reply {
   const size = Math.min(Number(url.searchParams.get("page[size]") ?? 20), most);
   const current = Number(url.searchParams.get("page[number]") ?? 1);

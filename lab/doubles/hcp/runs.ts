@@ -1,6 +1,6 @@
 /**
- * Runs of workspaces, and an agent that takes them: the real Terraform, over what was uploaded. go-tfe v1.111.2: run.go,
- * configuration_version.go, plan.go, apply.go, logreader.go. A run that changes something waits until a user confirms it.
+ * Workspace runs, and a simulated agent that runs the real Terraform on the uploaded configuration. A run with changes
+ * waits for confirmation. Based on go-tfe v1.111.2: run.go, configuration_version.go, plan.go, apply.go, logreader.go.
  */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -42,32 +42,35 @@ interface Run {
   readonly configuration?: Configuration;
   readonly asked: Asked;
   status: Status;
-  /** Folder in which the agent works. */
+  /** The agent's working directory for this run. */
   folder?: string;
-  /** As `terraform show -json` has it. */
+  /** The plan, as printed by `terraform show -json`. */
   plan?: Buffer;
   readonly logs: { plan?: string; apply?: string };
 }
 
 const ENDED: readonly Status[] = ["planned_and_finished", "applied", "errored", "discarded"];
 const CONFIRMABLE: readonly Status[] = ["planned", "planned_and_saved"];
-/** The first lines of an agent's log; Terraform skips them in an apply's. */
+/** First lines of an agent's log. Terraform skips them when it prints an apply log. */
 const HEADER = "Terraform v1.11.4\non linux_amd64\nInitializing plugins and modules...\n";
-/** Marks of a log's begin and end. */
+/** Control characters that mark the start and end of a log. */
 const [BEGIN, END] = ["\u0002", "\u0003"];
 
 export class Runs {
   private readonly configurations: Configuration[] = [];
   private readonly runs: Run[] = [];
 
-  /** @param address of the server, under which files are put and got */
+  /** @param address returns the server's base URL, for upload and download links */
   constructor(
     private readonly organization: Organization,
     private readonly states: States,
     private readonly address: () => string,
   ) {}
 
-  /** Adds a run as an apply of another workspace triggers it. It is planned, and holds the workspace until a user confirms or discards it. */
+  /**
+   * Simulates a run triggered by another workspace's apply. The run is planned, and blocks the workspace until it is
+   * confirmed or discarded.
+   */
   triggered(workspace: string): void {
     this.runs.push({
       id: this.organization.newId("run"),
@@ -213,7 +216,7 @@ export class Runs {
     run.folder = mkdtempSync(join(tmpdir(), "gvfx-hcp-run-"));
     writeFileSync(join(run.folder, "configuration.tar.gz"), configuration!.archive!);
     await program(run, "tar", "-xzf", "configuration.tar.gz");
-    // The agent gives its Terraform the state, so the configuration's `cloud` block is removed.
+    // Remove the configuration's `cloud` block, because the agent supplies the state as a local file.
     const text = join(run.folder, "cdk.tf.json");
     const { terraform, ...stack } = JSON.parse(readFileSync(text, "utf8")) as { readonly terraform: object };
     writeFileSync(text, JSON.stringify({ ...stack, terraform: { ...terraform, cloud: undefined } }));
@@ -256,7 +259,7 @@ export class Runs {
   }
 
   private async apply(run: Run): Promise<void> {
-    // A saved plan holds nothing; any other run of the workspace comes first.
+    // Wait for the workspace's other runs to end. Saved plans do not block the workspace.
     await until(() =>
       this.runs.every(
         (other) =>

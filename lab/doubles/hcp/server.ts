@@ -1,5 +1,6 @@
 /**
- * A double of HCP Terraform: what `gvfx hcp` and the real Terraform ask of one organization. Written from HashiCorp's client, go-tfe; each file names what it was read from.
+ * Double of HCP Terraform with one organization, covering the requests of `gvfx hcp` and the real Terraform. It is
+ * based on HashiCorp's client go-tfe; each file names its sources.
  */
 import http from "node:http";
 import https from "node:https";
@@ -12,26 +13,26 @@ import { Runs } from "./runs";
 import { States } from "./states";
 
 export interface HcpDoubleOptions {
-  /** @default any that is free */
+  /** Port to listen on. @default any free port */
   readonly port?: number;
   readonly organization?: string;
   readonly token?: string;
-  /** Terraform needs it. If false, no authority is made. @default true */
+  /** Whether to generate a CA and serve HTTPS, which Terraform requires. @default true */
   readonly tls?: boolean;
-  /** Entries of a page at most. @default 100 */
+  /** Maximum number of entries per page. @default 100 */
   readonly pageSize?: number;
   /** Whether an agent of the organization runs Terraform. If false, the client does. @default false */
   readonly agent?: boolean;
 }
 
-/** Where Terraform looks for the API of a host. */
+/** Terraform's service discovery document, which gives the path of the API. */
 const DISCOVERY = { "tfe.v2": "/api/v2/", "tfe.v2.1": "/api/v2/", "tfe.v2.2": "/api/v2/" };
 const API = "/api/v2";
 
 export class HcpDouble {
-  /** Requests that change something. */
+  /** Method and path of each mutating API request, oldest first. */
   readonly changes: string[] = [];
-  /** Answers the n-th change with 500, and does nothing. */
+  /** If set to n, the n-th mutating request returns 500 and has no effect. */
   failsAt: number | undefined;
   private readonly api: readonly Route[];
   private readonly files: readonly Route[];
@@ -93,7 +94,7 @@ export class HcpDouble {
     return double;
   }
 
-  /** As an environment's `backend.hostname`. */
+  /** Host and port of the double, for an environment's `backend.hostname`. */
   get hostname(): string {
     return `${this.authority ? "localhost" : "127.0.0.1"}:${(this.server.address() as AddressInfo).port}`;
   }
@@ -102,7 +103,7 @@ export class HcpDouble {
     return `${this.authority ? "https" : "http"}://${this.hostname}`;
   }
 
-  /** PEM file of the authority that a program has to trust (SSL_CERT_FILE). */
+  /** Path of the CA certificate (PEM) that clients must trust, for SSL_CERT_FILE. */
   get authorityFile(): string | undefined {
     return this.authority?.file;
   }

@@ -1,4 +1,7 @@
-/** States of workspaces, and the lock without which none is written. go-tfe v1.111.2: state_version.go, state_version_output.go, workspace.go. */
+/**
+ * Workspace state versions, and the workspace lock that writing one requires. Based on go-tfe v1.111.2:
+ * state_version.go, state_version_output.go, workspace.go.
+ */
 import { createHash, randomUUID } from "node:crypto";
 import type { Organization, Workspace } from "./organization";
 import { found, made, NOT_FOUND, page, refused, type Reply, type Request, type Route } from "./protocol";
@@ -9,9 +12,9 @@ interface StateVersion {
   readonly serial: number;
   readonly lineage: string;
   readonly md5: string;
-  /** Part of the addresses under which its file is put and got: who knows it may. */
+  /** Secret part of the state file's upload and download URLs. Knowing it grants access. */
   readonly key: string;
-  /** Undefined until it is uploaded: then it is the workspace's current one. */
+  /** The state file, or undefined until it is uploaded. The upload makes this the workspace's current version. */
   content?: Buffer;
 }
 
@@ -24,18 +27,18 @@ interface StateFile {
 export class States {
   private readonly versions: StateVersion[] = [];
 
-  /** @param address of the server, under which files are put and got */
+  /** @param address returns the server's base URL, for upload and download links */
   constructor(
     private readonly organization: Organization,
     private readonly address: () => string,
   ) {}
 
-  /** Text of a workspace's state; undefined when it has none. */
+  /** Returns a workspace's current state as text, or undefined if it has none. */
   current(workspace: string): string | undefined {
     return this.latest(this.organization.workspace(workspace)?.id ?? "")?.content?.toString();
   }
 
-  /** Makes a state the current one, as a run does. */
+  /** Stores a state file as the workspace's current version, as a run does. */
   keep({ id }: Workspace, content: Buffer): void {
     const { serial, lineage } = JSON.parse(content.toString()) as { readonly serial: number; readonly lineage: string };
     this.versions.push({
@@ -113,7 +116,9 @@ export class States {
     ];
   }
 
-  /** Of files, which are not the API's: the address itself is the right to them. */
+  /**
+   * Returns the routes that upload and download state files. They need no token, because the URL itself grants access.
+   */
   fileRoutes(): Route[] {
     return [
       [
@@ -197,7 +202,7 @@ interface CreateAttributes {
   readonly lineage?: string;
   readonly md5: string;
   readonly force?: boolean;
-  /** The file itself, in base64, where it is not uploaded after this. */
+  /** The state file in base64, if it is sent inline instead of uploaded afterwards. */
   readonly state?: string;
 }
 

@@ -1,4 +1,7 @@
-/** The env files of the checkout, made from the container's environment: LEGACY_ENV_<KEY> for the app, LEGACY_CONVEX_ENV_<KEY> for Convex, LEGACY_PORT_<PROCESS> for where they listen. */
+/**
+ * Builds the legacy checkout's env files from the container's environment: LEGACY_ENV_<KEY> for the app,
+ * LEGACY_CONVEX_ENV_<KEY> for Convex, and LEGACY_PORT_<PROCESS> for ports.
+ */
 import { STORE_SWITCHES } from "../../../contracts/app-store";
 import { APP_SERVICES, DEFAULT_PORTS } from "../../../contracts/services";
 import { catalogBuildArguments, catalogEnv, DEFAULT_CATALOG } from "../../../contracts/markets";
@@ -10,17 +13,17 @@ type Values = Readonly<Record<string, string>>;
 const APP_PREFIX = "LEGACY_ENV_";
 const CONVEX_PREFIX = "LEGACY_CONVEX_ENV_";
 
-/** What each of the hand-started processes finds in its env file. */
+/** Contents of the env files of the legacy host's processes. */
 export interface LegacyEnvironment {
-  /** backend/.env: API, worker and RL service read the one file. */
+  /** Variables of backend/.env, shared by the API, the worker and the RL service. */
   readonly backend: Values;
-  /** frontend/.env.local */
+  /** Variables of frontend/.env.local. */
   readonly frontend: Values;
-  /** convex/.env */
+  /** Variables of convex/.env. */
   readonly convex: Values;
 }
 
-/** Of what each process listens on, where an operator had to move it: the container's variable, and the port otherwise. */
+/** For each process, the container variable that overrides its port, and its default port. */
 const PORTS = {
   frontend: ["LEGACY_PORT_FRONTEND", DEFAULT_PORTS.frontend],
   api: ["LEGACY_PORT_API", DEFAULT_PORTS.api],
@@ -35,19 +38,19 @@ const BACKEND_DEFAULTS: Values = {
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
   ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
-  // As in the lab's tuning: the guardian detects a second worker only if both have the same interval.
+  // Matches the lab's tuning: the guardian detects a second worker only if both have the same interval.
   DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
   BINGX_WS_ENABLED: "true",
-  // Never the real exchange, which the app takes when it is told nothing.
+  // Set explicitly, because the app defaults to the real exchange.
   BINGX_BASE_URL: "http://127.0.0.1:8080",
   BINGX_WS_URL: "ws://127.0.0.1:8080/ws",
   ...catalogEnv(DEFAULT_CATALOG),
 };
 
 /**
- * Sorts the container's environment into the env files.
- * @param secret 64 hex digits for Convex, used when the container is given none
- * @throws Error that lists every breach of the app's contract
+ * Distributes the container's environment variables among the env files.
+ * @param secret Convex instance secret (64 hex digits), used unless the container sets one
+ * @throws Error that lists every violation of the app's contract
  */
 export function legacyEnvironment(
   container: Readonly<Record<string, string | undefined>>,
@@ -75,7 +78,7 @@ export function legacyEnvironment(
   const pick = (belongs: (key: string) => boolean): Values =>
     Object.fromEntries(Object.entries(app).filter(([key]) => belongs(key)));
   const environment = {
-    // A key that no contract names is a setting of a double: they read the backend's file.
+    // A key that is in no contract configures a double, and the doubles read backend/.env.
     backend: {
       ...BACKEND_DEFAULTS,
       CONVEX_URL: local(ports.convex),
@@ -111,7 +114,7 @@ export function legacyEnvironment(
   return environment;
 }
 
-/** An env file that bash sources, one key a line. */
+/** Formats variables as an env file that bash can source, one per line. */
 export function envFile(values: Values): string {
   return Object.entries(values)
     .map(([key, value]) => `${key}='${value.replaceAll("'", `'\\''`)}'\n`)

@@ -1,4 +1,4 @@
-/** Writes the env files that the checkout does not have yet: those that are there may have been changed by an operator. */
+/** Writes the checkout's missing env files. Existing files are kept, because an operator may have edited them. */
 import { randomBytes } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** What the double answers, as a function of a request: the same in Bun, where it runs, and in Node, where it is tested. */
+/** Request handler of the RL service double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { CALLS, type Sleep } from "./calls";
 import { Refusal } from "./model";
 import { REQUESTS, RL_PATHS, type RlPath, type RlRequest } from "./requests";
@@ -8,10 +8,10 @@ const DOUBLE = { "x-gvfx-double": "rl-service" };
 
 export interface RlService {
   readonly settings: RlServiceSettings;
-  /** Milliseconds since the process began. */
+  /** Returns the milliseconds since the process started. */
   readonly uptimeMs: () => number;
   readonly sleep: Sleep;
-  /** Answers so far, by `<path> <status>`; /metrics shows them. */
+  /** Number of responses by `<path> <status>`, for /metrics. */
   readonly answered: Map<string, number>;
 }
 

@@ -1,11 +1,14 @@
-/** The five calls of the API. Shapes and refusals are the app's; the numbers are the double's. */
+/**
+ * Handlers of the RL service's five POST endpoints. Response shapes and errors match the app's; the numbers are made
+ * up.
+ */
 import { randomUUID } from "node:crypto";
 import { syntheticRows, windowCount } from "./datasets";
 import { extractFeatures, mapAction, readArtifact, Refusal, sha256, trainedArtifact } from "./model";
 import type { RlPath, RlRequest } from "./requests";
 import type { RlServiceSettings } from "./settings";
 
-/** Milliseconds; awaited while a training runs. */
+/** Waits for `ms` milliseconds, to simulate the duration of training. */
 export type Sleep = (ms: number) => Promise<void>;
 
 type Calls = {
@@ -130,7 +133,7 @@ export const CALLS: Calls = {
 
 async function artifactData(body: RlRequest["/inference"]): Promise<Buffer> {
   if (body.artifact_base64) return Buffer.from(body.artifact_base64, "base64");
-  // The app waits as long.
+  // The app uses the same download timeout.
   const answer = await fetch(String(body.artifact_download_url), { signal: AbortSignal.timeout(20_000) });
   if (!answer.ok) throw new Error(`HTTP Error ${answer.status}`);
   return Buffer.from(await answer.arrayBuffer());

@@ -1,11 +1,11 @@
-/** Windows over features, counted as the app counts them (backend/rl-service/src/data/dataset_builder.py). */
+/** Counts sliding windows over feature rows, like the app's backend/rl-service/src/data/dataset_builder.py. */
 import { Refusal } from "./model";
 
 const SECONDS = { m: 60, h: 3600, d: 86_400 } as const;
 
 /**
- * How many windows of a size fit.
- * @throws Refusal when size or stride is not positive: the app fails with 500 there
+ * Returns the number of sliding windows that fit into `features` rows.
+ * @throws HttpError 500, like the app, if the size or stride is not positive
  */
 export function windowCount(features: number, windowSize = 30, stride = 1): number {
   if (windowSize <= 0) throw new Refusal(500, "window_size must be positive");
@@ -14,8 +14,8 @@ export function windowCount(features: number, windowSize = 30, stride = 1): numb
 }
 
 /**
- * How many rows a preview has when the caller brings none: one for each interval.
- * @throws Refusal for an interval that the app does not know
+ * Returns the number of rows to assume if the caller sends none: one per interval of the period.
+ * @throws HttpError if the app does not support the interval
  */
 export function syntheticRows(interval: string, startAt: string, endAt: string): number {
   const [, amount, unit] = /^(\d+)([mhd])$/.exec(interval) ?? [];

@@ -1,4 +1,4 @@
-/** Checks of a request's JSON body, with the answers that FastAPI gives: 422 and one entry for each wrong field. */
+/** Validators for JSON request bodies. They produce FastAPI's 422 errors, with one entry per invalid field. */
 
 export interface FieldError {
   readonly type: string;
@@ -6,7 +6,7 @@ export interface FieldError {
   readonly msg: string;
 }
 
-/** Errors of a value found at `loc`; none when it fits. */
+/** Validates the value at the path `loc`, and returns its errors, if any. */
 export type Check = (value: unknown, loc: readonly (string | number)[]) => FieldError[];
 
 function kind(type: string, msg: string, fits: (value: unknown) => boolean): Check {
@@ -32,7 +32,7 @@ export function oneOf(values: readonly string[]): Check {
   return kind("enum", `Input should be ${values.map((v) => `'${v}'`).join(", ")}`, (v) => values.includes(v as string));
 }
 
-/** Null, or left out: both are none, as `X | None` is in the app. */
+/** Makes a validator also accept null or a missing value, like `X | None` in the app. */
 export function optional(check: Check): Check {
   return (value, loc) => (value === undefined || value === null ? [] : check(value, loc));
 }
@@ -44,7 +44,7 @@ export function list(check: Check): Check {
       : [{ type: "list_type", loc, msg: "Input should be a valid list" }];
 }
 
-/** A body, or a part of one: fields that are not named are passed over, as pydantic does. */
+/** Returns a validator for an object with the given fields. Like pydantic, it ignores unknown fields. */
 export function fields(checks: Readonly<Record<string, Check>>): Check {
   return (value, loc) => {
     if (!isRecord(value))

@@ -1,7 +1,7 @@
-/** What stands for a model: a rule that always says the same of the same candles. No money should follow it. */
+/** Substitute for the RL model: a deterministic rule over the candles. It is not suitable for real trading. */
 import { createHash } from "node:crypto";
 
-/** An answer that is not 200, with FastAPI's body. */
+/** Thrown by a handler to respond with an error status and FastAPI's `detail` body. */
 export class Refusal extends Error {
   constructor(
     readonly status: 400 | 500,
@@ -18,7 +18,7 @@ export interface TrainedArtifact {
   readonly artifact_size_bytes: number;
 }
 
-/** "Trains": the artifact says what it was made from, and that a double made it. */
+/** Returns a fake model artifact, which records the training parameters and identifies the double. */
 export function trainedArtifact(
   pair: string,
   windows: number,
@@ -34,8 +34,8 @@ export function trainedArtifact(
 }
 
 /**
- * Reads an artifact that the double made.
- * @throws Error when it is another's, or not what its checksum says
+ * Verifies a model artifact.
+ * @throws Error if its checksum does not match or this double did not create it
  */
 export function readArtifact(data: Buffer, expectedChecksum: string | null | undefined): void {
   if (expectedChecksum && sha256(data) !== expectedChecksum) throw new Error("Artifact checksum mismatch");
@@ -55,7 +55,7 @@ export interface Scored {
   readonly confidence?: number | null;
 }
 
-/** Features by the app's names; the double computes these two of them. */
+/** Computes two of the app's features, under the app's names. */
 export function extractFeatures(
   closes: readonly number[],
   auxiliary: readonly Scored[],
@@ -68,7 +68,7 @@ export function extractFeatures(
   };
 }
 
-/** The app's thresholds (backend/rl-service/src/models/action_mapper.py). */
+/** Maps a score to a trading action, with the app's thresholds (backend/rl-service/src/models/action_mapper.py). */
 export function mapAction(
   score: number,
   threshold = 0.2,

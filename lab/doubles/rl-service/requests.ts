@@ -1,14 +1,14 @@
-/** The bodies that the API sends, field by field (backend/rl-service/src/schemas.py of the app). */
+/** Schemas of the RL service's request bodies, matching the app's backend/rl-service/src/schemas.py. */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { fields, flag, list, number, oneOf, optional, record, text, time, whole, type Check } from "./fields";
 
-// The app's own list is fixed in its code: the pairs of its default catalog, not those that the environment trades.
+// The app hard-codes the pairs of its default catalog here, regardless of the pairs that the environment trades.
 const pair = oneOf(allPairs(DEFAULT_CATALOG));
 
 const candle = fields({ timestamp: time, open: number, high: number, low: number, close: number, volume: number });
 const auxiliary = fields({ source: text, timestamp: time, score: number, confidence: optional(number) });
 
-/** A part of the body that has a default in the app: it may be left out, and must not be null. */
+/** Makes a validator accept a missing value but not null, for a field that has a default in the app. */
 function defaulted(check: Check): Check {
   return (value, loc) => (value === undefined ? [] : check(value, loc));
 }
@@ -106,7 +106,7 @@ interface Scored {
   readonly confidence?: number | null;
 }
 
-/** What a body is once its check has passed. */
+/** Types of the validated request bodies, by path. */
 export interface RlRequest {
   readonly "/inference": Artifact & {
     readonly pair: string;

@@ -1,4 +1,4 @@
-/** The double of the RL service, on RL_SERVICE_HOST and RL_SERVICE_PORT. */
+/** Entry point of the RL service double, on RL_SERVICE_HOST and RL_SERVICE_PORT. */
 import { answer, type RlService } from "./app";
 import { rlServiceSettings } from "./settings";
 
@@ -20,9 +20,9 @@ const service: RlService = {
 const server = Bun.serve({
   port: settings.port,
   hostname: settings.host,
-  // A training call is silent for up to 20 minutes; Bun would end it after 10 s.
+  // A training request is idle for up to 20 minutes; Bun would close it after 10 s.
   idleTimeout: 0,
-  // The features of a long training: uvicorn has no limit, Bun's own is 128 MiB.
+  // A long training sends many features. uvicorn has no body size limit, while Bun's default is 128 MiB.
   maxRequestBodySize: 1024 * 1024 * 1024,
   fetch: (request) => answer(request, service),
 });
@@ -32,7 +32,7 @@ console.log(
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
   process.once(signal, () => {
-    // uvicorn lets calls in flight finish too.
+    // Like uvicorn, let requests in flight finish.
     console.log(`rl-service double: ${signal}, finishing the calls in flight`);
     void server.stop().then(() => process.exit(0));
   });

@@ -5,22 +5,25 @@ export interface RlServiceSettings {
   readonly environment: string;
   readonly host: string;
   readonly port: number;
-  /** Inference without a model's artifact is refused. */
+  /** Whether inference requests without a model artifact are rejected. */
   readonly strictModelInference: boolean;
   readonly strictBacktest: boolean;
-  /** /health is 503 until the model libraries are loaded. */
+  /** Whether /health returns 503 until the ML libraries are loaded. */
   readonly healthRequireMl: boolean;
-  /** Milliseconds from the start until the double counts as loaded. The app imports its libraries for as long. @default 1500 */
+  /** Simulated time to import the ML libraries at startup, in milliseconds. The app takes as long. @default 1500 */
   readonly loadMs: number;
-  /** Milliseconds of training for each 1000 timesteps asked for: the caller decides how long a call takes. @default 200 */
+  /**
+   * Simulated training time in milliseconds per 1000 requested timesteps, which lets the caller choose the duration.
+   * @default 200
+   */
   readonly trainingMsPer1000Timesteps: number;
 }
 
 const OWN = { DOUBLE_LOAD_MS: "1500", DOUBLE_TRAINING_MS_PER_1000_TIMESTEPS: "200" } as const;
 
 /**
- * Reads the settings.
- * @throws Error that lists every breach of the contract
+ * Reads the RL service's settings from the environment.
+ * @throws Error that lists every contract violation
  */
 export function rlServiceSettings(env: Readonly<Record<string, string | undefined>>): RlServiceSettings {
   const own = Object.fromEntries(Object.entries(OWN).map(([key, standard]) => [key, env[key] ?? standard])) as Record<

@@ -1,4 +1,4 @@
-/** What the double of the api answers, as a function of a request: the same in Bun, where it runs, and in Node, where it is tested. */
+/** Request handler of the API double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { API_WRITES } from "../../../../contracts/http-writes";
 import { FaultyAnswers } from "../faults";
 import { Refusal, Router, type Api, type Call, type Reply } from "./router";
@@ -13,7 +13,7 @@ const METHODS = "GET,POST,PUT,PATCH,DELETE,OPTIONS";
 export class ApiDouble {
   private readonly router = new Router(labRoutes, operationsRoutes, marketRoutes, tradingRoutes, learningRoutes);
   private readonly faults: FaultyAnswers;
-  /** Answers by status, for /metrics. */
+  /** Number of responses by HTTP status, for /metrics. */
   private readonly answers = new Map<number, number>();
 
   constructor(private readonly api: Api) {
@@ -40,7 +40,7 @@ export class ApiDouble {
         },
       });
     const failed = this.faults.status(path, api.uptimeMs());
-    // What fails on purpose has arrived all the same.
+    // Count the request even if an injected fault fails it.
     if (path !== "/lab/echo")
       await api.received.add(request.method, path, request.headers.get("x-request-id"), api.now());
     if (failed)

@@ -1,12 +1,11 @@
 /**
- * Which requests arrived, so one that the gateway sent twice shows. Every
- * request that changes something and has an x-request-id is counted here and at
- * the exchange, which sums over all instances of the api and outlives them.
+ * Counts requests, to detect those that the gateway sent twice. Every mutating request with an x-request-id is also
+ * reported to the exchange double, which sums over all API instances and outlives them.
  */
 import { IdCounts, RequestCounts, type IdReport } from "../../exchange/counting";
 
 const SAFE = new Set(["GET", "HEAD", "OPTIONS"]);
-/** The exchange is next door; a request is not held up for longer by its own counting. */
+/** Longest time that reporting an id to the exchange double, which is nearby, may delay a request. */
 const REPORT_TIMEOUT_MS = 2_000;
 
 export class Received {
@@ -20,15 +19,15 @@ export class Received {
     private readonly fetcher: typeof fetch,
   ) {}
 
-  /** Notes a request before it is handled. */
+  /** Records a request before it is handled. */
   async add(method: string, path: string, requestId: string | null, nowMs: number): Promise<void> {
     this.requests.add(method, path);
     if (requestId && !SAFE.has(method)) await this.count(requestId, nowMs);
   }
 
   /**
-   * Counts an id.
-   * @returns how often it came: to this process, and to all of them as far as the exchange could be told
+   * Counts a request id locally and reports it to the exchange double.
+   * @returns how often the id was seen by this process and by all instances (null if the report failed)
    */
   async count(id: string, nowMs: number): Promise<{ readonly here: number; readonly everywhere: number | null }> {
     const here = this.ids.add(id, this.instance, nowMs);

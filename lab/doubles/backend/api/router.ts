@@ -1,10 +1,10 @@
-/** Routes as the app's router has them: `:name` is one segment of a path. */
+/** HTTP router with the app's route syntax: `:name` matches one path segment. */
 import type { Bingx } from "../bingx";
 import type { BackendSettings } from "../settings";
 import type { Store } from "../store";
 import type { Received } from "./received";
 
-/** What the handlers of one process share. */
+/** Settings and clients shared by all route handlers of a process. */
 export interface Api {
   readonly settings: BackendSettings;
   readonly instance: string;
@@ -21,7 +21,7 @@ export interface Call {
   readonly api: Api;
   readonly params: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
-  /** The JSON body; undefined when there is none. @throws Refusal when it is no JSON */
+  /** Returns the parsed JSON body, or undefined if it is empty. @throws HttpError if the body is not JSON */
   readonly body: () => Promise<unknown>;
   readonly headers: Headers;
 }
@@ -34,7 +34,7 @@ export interface Reply {
 export type Handler = (call: Call) => Promise<Reply> | Reply;
 export type Routes = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, Handler>>;
 
-/** An answer that is no success, decided deep inside a handler. */
+/** Thrown by a handler to respond with an error status and a JSON body. */
 export class Refusal extends Error {
   constructor(
     readonly status: number,
@@ -62,7 +62,7 @@ export class Router {
     );
   }
 
-  /** The handler of a call with the path's parameters. Routes without parameters go first. */
+  /** Returns the matching handler and the path parameters. The route with the fewest parameters wins. */
   find(
     method: string,
     path: string,
@@ -90,14 +90,14 @@ export class Router {
 const segmentsOf = (path: string): string[] => path.split("/").filter(Boolean);
 const variables = (segments: readonly string[]): number => segments.filter((segment) => segment.startsWith(":")).length;
 
-/** The body as an object. @throws Refusal when it is none */
+/** Returns the request's JSON body. @throws HttpError if the body is not an object */
 export async function objectBody({ body }: Call): Promise<Readonly<Record<string, unknown>>> {
   const value = (await body()) ?? {};
   if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalid("the body must be an object");
   return value as Readonly<Record<string, unknown>>;
 }
 
-/** A whole number above 0 of the query, bounded. */
+/** Returns a positive integer query parameter, capped at `max`, or `fallback` if it is missing or invalid. */
 export function countOf(query: URLSearchParams, name: string, standard: number, most: number): number {
   const value = Number.parseInt(query.get(name) ?? "", 10);
   return Number.isFinite(value) && value > 0 ? Math.min(value, most) : standard;

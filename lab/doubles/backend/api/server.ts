@@ -1,4 +1,4 @@
-/** The double of the api, on PORT (8787). As the app, it handles no SIGTERM: it ends at once. */
+/** Entry point of the API double, on PORT (8787). Like the app, it has no SIGTERM handler and exits immediately. */
 import { hostname } from "node:os";
 import { Bingx } from "../bingx";
 import { CRASH_AFTER_MS } from "../faults";
@@ -40,7 +40,7 @@ const double = new ApiDouble({
 const server = Bun.serve({
   port: settings.port,
   hostname: "0.0.0.0",
-  // A training call is silent for up to 20 minutes; Bun would end it after 10 s.
+  // A training request is idle for up to 20 minutes; Bun would close it after 10 s.
   idleTimeout: 0,
   fetch: (request) => double.answer(request),
 });

@@ -1,4 +1,7 @@
-/** The worker's ingestion: steps, windows and flushes, without clocks and sockets of its own, so it can be tested. */
+/**
+ * The worker's ingestion state: buffered rows, run windows and flushes. It has no timers or sockets, so it can be
+ * unit-tested.
+ */
 import type { Feed } from "../../../../contracts/markets";
 import { writeRows } from "../feeds";
 import { recordSeen } from "../sources";
@@ -6,9 +9,9 @@ import type { Row, Store } from "../store";
 import { Pending } from "./pending";
 import { RunWindow, WINDOW_MS } from "./run-window";
 
-/** As the app: after a write that failed, twice as long each time. */
+/** Bounds of the retry delay after a failed write, which doubles each time, as in the app. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
-/** Windows that wait for a store that is away: more than an hour. */
+/** Maximum number of run windows buffered while the store is unreachable: more than an hour's worth. */
 const MOST_WINDOWS = 500;
 
 export class Ingestion {
@@ -18,7 +21,7 @@ export class Ingestion {
   private window: RunWindow;
   private readonly unwritten: RunWindow[] = [];
   private prepared = false;
-  /** Whether the exchange may be asked: no run of another worker counts as running. */
+  /** Whether REST polling is allowed, which is the case while no other worker has a run in progress. */
   mayAsk = false;
   private progressed = false;
   private flushing = false;
@@ -26,7 +29,7 @@ export class Ingestion {
   private notBefore = 0;
   readonly counts = { ticks: 0, flushFailures: 0, restFailures: 0, lateSteps: 0, rows: new Map<Feed, number>() };
 
-  /** @param prepare what must be read from the store before the first row is written; repeated when it fails */
+  /** @param prepare reads from the store before the first row is written; retried if it fails */
   constructor(
     private readonly store: Store,
     private readonly instance: string,
@@ -43,7 +46,7 @@ export class Ingestion {
     return this.window.lastProgressMs;
   }
 
-  /** Takes rows that came, by stream or REST. */
+  /** Buffers rows received from the stream or by REST. */
   arrive(feed: Feed, rows: readonly Row[]): void {
     if (rows.length === 0) return;
     this.progressed = true;
@@ -55,7 +58,7 @@ export class Ingestion {
     this.seen.set(feed, seen);
   }
 
-  /** One step of time: notes progress since the last one, and begins a new window when this one is over. */
+  /** Records any progress since the previous tick, and starts a new run window when the current one has elapsed. */
   tick(): void {
     const now = this.now();
     if (this.progressed) {
@@ -70,7 +73,9 @@ export class Ingestion {
     this.window = new RunWindow(this.instance, now, this.pairs.length, this.window.lastProgressMs);
   }
 
-  /** Writes everything that waits; never more than one at a time, and not while a failure's pause lasts. */
+  /**
+   * Writes all buffered rows and run windows. Does nothing during another flush or during the backoff after a failure.
+   */
   async flush(): Promise<void> {
     if (this.flushing || this.now() < this.notBefore) return;
     this.flushing = true;

@@ -1,12 +1,12 @@
 /**
- * Rows that wait to be written. As in the app: every trade and candle, and the newest of what only has a state.
- * Of the stream's order books, the first of each second: two workers write the very same ones, and that shows.
+ * Buffer of rows to be written. As in the app, it keeps every trade and candle, and only the newest row of snapshot
+ * feeds. It keeps the first streamed order book of each second, so that two workers write detectable duplicates.
  */
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { Row } from "../store";
 import { STREAM_SOURCE } from "./stream";
 
-/** Of the others the newest of a pair counts. */
+/** Deduplication key of a row, by feed. Feeds not listed keep only the newest row of each pair. */
 const KEYS: Readonly<Partial<Record<Feed, (row: Row) => string>>> = {
   candles: (row) => `${String(row.pair)}:${String(row.interval)}:${String(row.open_time)}`,
   trades: (row) => `${String(row.pair)}:${String(row.trade_id)}`,
@@ -14,17 +14,20 @@ const KEYS: Readonly<Partial<Record<Feed, (row: Row) => string>>> = {
   orderbook: (row) => `${String(row.pair)}:${String(row.captured_at)}`,
 };
 const keyOf = (feed: Feed, row: Row): string => KEYS[feed]?.(row) ?? String(row.pair);
-/** Three quarters of an hour of trades; beyond it the oldest are given up, and REST brings what it still has. */
+/**
+ * Buffer limit per feed: 45 minutes of trades. Beyond it the oldest rows are dropped, and REST refetches those still
+ * available.
+ */
 const MOST_WAITING = 50_000;
-/** Rows of one mutation. */
+/** Maximum number of rows per mutation. */
 const CHUNK = 1_000;
 
 export class Pending {
-  /** Second of the last order book of each pair that came by the stream. */
+  /** Epoch second of the last streamed order book, by pair. */
   private readonly bookSecond = new Map<string, number>();
   private readonly waiting = new Map<Feed, Map<string, Row>>(FEED_NAMES.map((feed) => [feed, new Map()]));
 
-  /** Adds rows; a row with the key of one that waits takes its place. */
+  /** Buffers rows. A row replaces a buffered row with the same key. */
   add(feed: Feed, rows: readonly Row[]): void {
     const waiting = this.waiting.get(feed)!;
     for (const row of rows) if (feed !== "orderbook" || this.firstOfItsSecond(row)) waiting.set(keyOf(feed, row), row);
@@ -39,7 +42,7 @@ export class Pending {
     return true;
   }
 
-  /** Takes what waits, in lists short enough for one mutation each. */
+  /** Empties the buffer and returns its rows, in chunks that each fit one mutation. */
   take(): { readonly feed: Feed; readonly rows: readonly Row[] }[] {
     return FEED_NAMES.flatMap((feed) => {
       const waiting = this.waiting.get(feed)!;
@@ -53,8 +56,8 @@ export class Pending {
   }
 
   /**
-   * Gives back what could not be written; what has come since is newer and stays.
-   * Order books are let go: nobody can tell whether they were written, and a second time would count as a second worker.
+   * Requeues rows after a failed write, unless a newer row with the same key is buffered. Order books are dropped: the
+   * write may have succeeded, and a duplicate would look like a second worker.
    */
   giveBack(feed: Feed, rows: readonly Row[]): void {
     if (feed === "orderbook") return;

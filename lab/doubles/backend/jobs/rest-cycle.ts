@@ -1,15 +1,20 @@
-/** The feeds by REST, one pair and feed at each step: all of them in turn, with what was missed while nobody listened. */
+/**
+ * Polls the feeds by REST, round-robin with one pair and feed per step, and catches up on data missed during downtime.
+ */
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { Bingx } from "../bingx";
 import { candleRows, intervalLength, READ } from "../feeds";
 import type { Row, Store } from "../store";
 
-/** The stream brings what is new; REST overlaps it by a few candles. */
+/** Number of extra candles to poll, so that REST overlaps with the stream. */
 const CANDLE_OVERLAP = 2;
 const MOST_CANDLES = 500;
-/** Trades that reach the exchange's list a little late are not missed. */
+/** Overlap between consecutive polls, so that trades which the exchange lists slightly late are not missed. */
 const TRADE_OVERLAP_MS = 2_000;
-/** The exchange's double has two trades a second; its list has no beginning that could be asked for. */
+/**
+ * Generous trade rate for sizing a request, because the endpoint takes no start time. The exchange double has two
+ * trades per second.
+ */
 const TRADES_PER_SECOND = 5;
 const MOST_TRADES = 1_000;
 const NEWEST_FUNDING = 3;
@@ -23,7 +28,7 @@ interface Step {
 export class RestCycle {
   private readonly steps: readonly Step[];
   private next = 0;
-  /** Time up to which a pair's trades or candles are known to be there. */
+  /** Time up to which data is known to be complete, by pair (trades) or by pair and interval (candles). */
   private readonly caughtUp = new Map<string, number>();
   private prepared = false;
 
@@ -33,7 +38,7 @@ export class RestCycle {
     private readonly intervals: readonly string[],
     private readonly now: () => number,
   ) {
-    // What the stream does not have comes first: mark prices wait for an index price.
+    // Poll index prices first: the stream lacks them, and streamed mark prices are dropped until they are known.
     const order: readonly Feed[] = ["mark_index", ...FEED_NAMES.filter((feed) => feed !== "mark_index")];
     this.steps = order.flatMap((feed) =>
       pairs.flatMap((pair) => (feed === "candles" ? intervals : [""]).map((interval) => ({ feed, pair, interval }))),
@@ -41,9 +46,9 @@ export class RestCycle {
   }
 
   /**
-   * Reads how far the store is, so what was missed meanwhile is fetched. To be
-   * called before anything is written: afterwards, the newest row is a new one.
-   * @throws Error when the store does not answer; call it again
+   * Reads the times of the newest stored trades and candles, so that polling catches up from there. Must be called
+   * before the first write, which would hide the gap.
+   * @throws Error if the store is unreachable; the call can be retried
    */
   async prepare(store: Store): Promise<void> {
     const known = new Map<string, number>();
@@ -64,12 +69,15 @@ export class RestCycle {
     this.prepared = true;
   }
 
-  /** Steps until every pair and feed has had its turn. */
+  /** Number of steps in a full cycle over all pairs and feeds. */
   get length(): number {
     return this.steps.length;
   }
 
-  /** Reads the next pair and feed; nothing before it is prepared. @throws Error when the exchange does not answer */
+  /**
+   * Polls the next pair and feed. Returns no rows until `prepare` has succeeded.
+   * @throws Error if the exchange is unreachable
+   */
   async step(): Promise<{ readonly feed: Feed; readonly rows: readonly Row[] }> {
     const step = this.steps[this.next];
     if (!this.prepared) return { feed: step.feed, rows: [] };

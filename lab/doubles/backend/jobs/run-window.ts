@@ -1,22 +1,27 @@
 /**
- * This process's rows in ingestion_runs: one run for each feed, over all pairs, for
- * each stretch of ten seconds. A stretch begins where the one before ended. A run has
- * the time of its last progress: it shows when a killed worker really ended.
- * As in the app, runs start through `startIfIdle`, so a second worker starts none while these run.
+ * This worker's rows in ingestion_runs: one run per feed, covering all pairs, for each consecutive ten-second window. A
+ * run records its last progress, which shows when a killed worker really stopped. As in the app, runs start through
+ * `startIfIdle`, so a second worker cannot start any meanwhile.
  */
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import { iso } from "../feeds";
 import { eq, update, upsert, type Row, type Store } from "../store";
 
-/** 420 runs in ten minutes; the guardian reads the newest 1,000. */
+/** Length of a run window. It yields 420 runs in ten minutes; the guardian reads the newest 1,000. */
 export const WINDOW_MS = 10_000;
 const TABLE = "ingestion_runs";
-/** Fields that the row of a run has from its insert on. By them an index finds the row again. */
+/** Upsert key of a run's row. These fields are set at insert, so an index can find the row. */
 const KEY = ["id", "source_type", "started_at"];
-/** Its run locks the whole window. The app's cycle lock is left to backfills, since this worker is never idle. */
+/**
+ * Feed whose run serves as the lock for the whole window. The app's cycle lock is left to backfills, because this
+ * worker is never idle.
+ */
 const LOCK_FEED = FEED_NAMES[0];
-/** The app's API skips a feed that has an open run without a source. The app's stream opens none, and these never close for long. */
+/**
+ * `source_id` of the worker's runs. The app's API skips a feed that has an open run without a source id, and these runs
+ * are almost always open (the app's stream opens none).
+ */
 const WORKER_SOURCE = "worker";
 
 export class RunWindow {
@@ -30,7 +35,9 @@ export class RunWindow {
   private locked = false;
   private waitingSinceMs: number | undefined;
 
-  /** @param carriedMs time of the last progress before this window, so a pause across its border shows */
+  /**
+   * @param previousProgressMs time of the last progress before this window, so that a pause across windows is measured
+   */
   constructor(
     readonly instance: string,
     public startMs: number,
@@ -44,7 +51,7 @@ export class RunWindow {
     return this.lastTickMs;
   }
 
-  /** Notes that data came. */
+  /** Records that data was received. */
   tick(atMs: number): void {
     this.ticks += 1;
     this.longestPauseMs = Math.max(this.longestPauseMs, atMs - this.lastTickMs);
@@ -72,7 +79,7 @@ export class RunWindow {
     };
   }
 
-  /** The rows as they are now. */
+  /** Returns the window's current ingestion_runs rows, one per feed. */
   rows(): Row[] {
     const failed = this.ended && this.ticks === 0;
     return FEED_NAMES.map((feed) => ({
@@ -97,7 +104,10 @@ export class RunWindow {
     }));
   }
 
-  /** Takes the lock. A refused worker notes itself on the holder's rows: the lab's evidence of two workers, which the app lacks. */
+  /**
+   * Tries to acquire the lock. On failure, records this worker in the holder's `waiting` field: the lab's evidence of
+   * two workers, which the app lacks.
+   */
   private async lock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
     const started_at = iso(this.startMs);
     const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
@@ -122,7 +132,7 @@ export class RunWindow {
   }
 
   /**
-   * Writes the window: whole when it is new or has ended, otherwise only its marks. Safe to repeat.
+   * Writes the window's rows if it is new or has ended, and otherwise only their progress fields. Idempotent.
    * @returns false while another worker's run holds the lock
    */
   async persist(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {

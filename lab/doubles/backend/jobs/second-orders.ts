@@ -1,7 +1,7 @@
 /**
- * Orders of the worker's own, one a second: the app's worker places none, but "two workers act twice" is what a
- * drill must be able to see. The client order id is made of the job and the second of the clock that all containers
- * share: two workers of one job place the very same order, and the exchange counts it twice.
+ * Places one order per second, so that a drill can detect two active workers; the app's worker places none. The client
+ * order id consists of the job and the current second of the clock that all containers share, so two workers of one job
+ * place identical orders, which the exchange double counts as duplicates.
  */
 import type { Bingx } from "../bingx";
 
@@ -9,7 +9,7 @@ const PAIR = "BTC-USDT";
 const QUANTITY = 0.001;
 
 export class SecondOrders {
-  /** Seconds of the clock for which an order was decided. */
+  /** Last second of the monotonic clock for which an order was attempted. */
   private last: number;
   private deciding = false;
   failures = 0;
@@ -27,7 +27,10 @@ export class SecondOrders {
     return Math.floor(this.monotonic() / 1_000);
   }
 
-  /** To be called often: places the order of a second that has begun, as a trader does, by its newest price. Each second has its turn once, whether it worked or not. */
+  /**
+   * Fetches the ticker and places an order if a new second has begun. Call it frequently. A failed order is not
+   * retried.
+   */
   async step(): Promise<void> {
     const second = this.second();
     if (this.deciding || second === this.last) return;

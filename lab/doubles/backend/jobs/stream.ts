@@ -1,10 +1,13 @@
-/** The exchange's WebSocket as the app reads it: what is subscribed to, and messages as rows (backend/src/services/bingx_market_data_ws.ts). */
+/**
+ * Subscribes to the exchange's WebSocket topics and converts messages to rows, like the app's
+ * backend/src/services/bingx_market_data_ws.ts.
+ */
 import type { Feed } from "../../../../contracts/markets";
 import { intervalLength, iso } from "../feeds";
 import { pairsBySymbol } from "../pairs";
 import type { Row } from "../store";
 
-/** What rows that came by the stream have as their source. */
+/** Value of `source` in rows received from the stream. */
 export const STREAM_SOURCE = "bingx_ws";
 
 export interface Arrived {
@@ -12,7 +15,7 @@ export interface Arrived {
   readonly rows: readonly Row[];
 }
 
-/** Data types for all pairs; each symbol once. */
+/** Returns the WebSocket topics (`dataType`) to subscribe to for the pairs, once per symbol. */
 export function dataTypes(pairs: readonly string[], intervals: readonly string[], depthLevel: number): string[] {
   return [...pairsBySymbol(pairs).keys()].flatMap((symbol) =>
     ["trade", "ticker", "markPrice", `depth${depthLevel}`, ...intervals.map((interval) => `kline_${interval}`)].map(
@@ -27,7 +30,7 @@ type Data = Readonly<Record<string, string | number | boolean | undefined>>;
 export class StreamReader {
   private readonly pairs: ReadonlyMap<string, readonly string[]>;
 
-  /** @param indexPrice the last index price of a pair, which the stream does not have */
+  /** @param indexPrice returns a pair's last index price, which the stream does not carry */
   constructor(
     pairs: readonly string[],
     private readonly indexPrice: (pair: string) => number | undefined,
@@ -35,7 +38,7 @@ export class StreamReader {
     this.pairs = pairsBySymbol(pairs);
   }
 
-  /** Rows of a message, for every pair that the app trades its symbol as; undefined when it brings none. */
+  /** Converts a message to rows for every pair that maps to its symbol. Returns undefined if it has no market data. */
   read(text: string): Arrived | undefined {
     const message = JSON.parse(text) as Message;
     const [symbol, kind = ""] = (message.dataType ?? "").split("@");
@@ -85,7 +88,10 @@ export class StreamReader {
     return undefined;
   }
 
-  /** A mark price waits until the pair's index price is known. */
+  /**
+   * Adds the index price to a mark price row, or drops the row if that price is not known yet. Other rows are
+   * unchanged.
+   */
   private complete(feed: Feed, row: Row): Row[] {
     if (feed !== "mark_index") return [row];
     const index_price = this.indexPrice(String(row.pair));

@@ -1,20 +1,20 @@
-/** Where the worker writes that it runs: what a drill of the one worker measures. */
+/** The worker's heartbeat log, which drills use to measure when each worker ran. */
 import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
-/** Fine enough to see a hand-over of a second, and 30 MB in a week. */
+/** Interval between ticks: short enough to measure a one-second handover, and produces 30 MB a week. */
 export const TICK_MS = 100;
 
 /**
- * Appends a line `<seq> <monotonic ms> <wall ms> <instance>` for each tick. At once
- * and without a buffer: what a killed worker wrote last is there.
+ * Appends a line `<seq> <monotonic ms> <wall ms> <instance>` for each tick. Writes are unbuffered, so the last tick of
+ * a killed worker is not lost.
  */
 export class TickLog {
   readonly file: string;
   private readonly descriptor: number;
   private seq = 0;
 
-  /** @throws Error when the folder is not there or not to be written */
+  /** @throws Error if the folder is missing or not writable */
   constructor(
     folder: string,
     job: string,
@@ -35,12 +35,18 @@ export class TickLog {
   }
 }
 
-/** Name of the file in which an instance ticks: whose it is can be told without asking anybody. @param job empty outside of Nomad */
+/**
+ * Returns the name of an instance's tick log, which identifies the job and the instance.
+ * @param job empty outside Nomad
+ */
 export function tickFile(job: string, instance: string): string {
   return `ticks.${job || "none"}.${instance.replaceAll("/", "_")}.log`;
 }
 
-/** Folder for ticks: the double's own key, else the one that the tasks of an allocation share; none outside of Nomad. */
+/**
+ * Returns the folder for tick logs: LAB_TICK_FOLDER, else the allocation's shared data folder, or undefined outside
+ * Nomad.
+ */
 export function tickFolder(env: Readonly<Record<string, string | undefined>>): string | undefined {
   return env.LAB_TICK_FOLDER ?? (env.NOMAD_ALLOC_DIR && join(env.NOMAD_ALLOC_DIR, "data"));
 }

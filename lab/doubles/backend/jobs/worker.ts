@@ -1,4 +1,6 @@
-/** The double of the worker. Like the app, it handles no SIGTERM: it ends at once, even in the middle of a write. */
+/**
+ * Entry point of the worker double. Like the app, it has no SIGTERM handler and exits immediately, even during a write.
+ */
 import { hostname } from "node:os";
 import { gunzipSync } from "node:zlib";
 import { monotonicClock } from "../../clock";
@@ -38,7 +40,7 @@ const job = process.env.NOMAD_JOB_ID ?? "";
 const monotonic = await monotonicClock();
 let socket: WebSocket | undefined;
 
-// First of all: a worker counts as running as soon as its process runs.
+// Start ticking before anything else: a worker counts as running as soon as its process starts.
 const folder = tickFolder(process.env);
 if (folder) {
   try {
@@ -56,7 +58,10 @@ if (folder) {
   }
 }
 
-/** Says that this worker runs, with the time of sending: a message may wait in a buffer until the worker is dead. */
+/**
+ * Sends a heartbeat to the exchange double. It carries the send time, because it may stay buffered until after the
+ * worker has died.
+ */
 function tellExchange(): void {
   if (socket?.readyState === WebSocket.OPEN)
     socket.send(JSON.stringify({ reqType: "tick", instance, job, at: monotonic() }));
@@ -78,7 +83,7 @@ const reader = new StreamReader(pairs, (pair) => ingestion.indexPrices.get(pair)
 const topics = dataTypes(pairs, settings.intervals, settings.webSocket.depthLevel);
 let reconnectMs = settings.webSocket.reconnectMinMs;
 
-/** Passes data on to the database. Without a database the data is dropped. */
+/** Buffers rows for the database, or drops them if LAB_SINK is `none`. */
 function arrive({ feed, rows }: Arrived): void {
   if (settings.sink === "convex") ingestion.arrive(feed, rows);
 }
@@ -103,7 +108,7 @@ function connect(): void {
     const arrived = reader.read(text);
     if (arrived) arrive(arrived);
   });
-  // An error is always followed by a close.
+  // No error handler is needed: a close event follows every error.
   opened.addEventListener("close", () => {
     log(`stream closed, again in ${reconnectMs} ms`);
     setTimeout(connect, reconnectMs);

@@ -1,4 +1,7 @@
-/** AES-128-GCM-SIV, RFC 8452: Convex seals admin keys with it, and neither Node nor Bun has it. For texts of a few bytes. */
+/**
+ * AES-128-GCM-SIV (RFC 8452), for short inputs only. Convex encrypts admin keys with it, and neither Node nor Bun
+ * provides it.
+ */
 import { createCipheriv, timingSafeEqual } from "node:crypto";
 
 const BLOCK = 16;
@@ -28,7 +31,7 @@ function multiply(left: bigint, right: bigint): bigint {
   return product;
 }
 
-/** POLYVAL of whole blocks, RFC 8452 section 3. */
+/** Computes POLYVAL (RFC 8452, section 3). The input must be a multiple of the block size. */
 export function polyval(key: Buffer, blocks: Buffer): Buffer {
   const h = multiply(toInteger(key), DOT_FACTOR);
   let sum = 0n;
@@ -58,7 +61,7 @@ function tagOf(keys: ReturnType<typeof derivedKeys>, nonce: Buffer, plaintext: B
   return aes(keys.encryption, sum);
 }
 
-/** AES in counter mode, the counter being the first four bytes, little-endian; its own inverse. */
+/** Encrypts or decrypts with AES in counter mode. The counter is the first four bytes, little-endian. */
 function counterMode(key: Buffer, tag: Buffer, text: Buffer): Buffer {
   const counter = Buffer.from(tag);
   counter[BLOCK - 1] |= 0x80;
@@ -71,14 +74,14 @@ function counterMode(key: Buffer, tag: Buffer, text: Buffer): Buffer {
   return out;
 }
 
-/** Ciphertext and tag. @param key 16 bytes @param nonce 12 bytes */
+/** Encrypts the plaintext, and returns the ciphertext followed by the tag. @param key 16 bytes @param nonce 12 bytes */
 export function seal(key: Buffer, nonce: Buffer, plaintext: Buffer, associated: Buffer): Buffer {
   const keys = derivedKeys(key, nonce);
   const tag = tagOf(keys, nonce, plaintext, associated);
   return Buffer.concat([counterMode(keys.encryption, tag, plaintext), tag]);
 }
 
-/** The plaintext, or undefined when the text is not what was sealed. */
+/** Decrypts the output of `seal`. Returns undefined if authentication fails. */
 export function unseal(key: Buffer, nonce: Buffer, sealed: Buffer, associated: Buffer): Buffer | undefined {
   if (sealed.length < TAG) return undefined;
   const keys = derivedKeys(key, nonce);

@@ -1,31 +1,31 @@
-/** What `convex deploy` brought: the modules' hashes and the schema. Their code is kept by nobody and never run. */
+/** Records the module hashes and the schema that `convex deploy` pushes. Module code is neither stored nor run. */
 import { createHash, randomUUID } from "node:crypto";
 import type { DocumentStore } from "../store/store";
 import { declaredSchema, indexChange, type DeclaredSchema, type IndexChange } from "./schema-text";
 
 export interface DeployedModule {
-  /** As `data.js`. */
+  /** Module path, such as `data.js`. */
   readonly path: string;
   readonly environment: string;
-  /** Of source and source map, hexadecimal: the CLI compares it. */
+  /** Hex SHA-256 of the source and source map. The CLI uses it to detect changed modules. */
   readonly sha256: string;
 }
 
 export interface Deployment {
   readonly modules: readonly DeployedModule[];
-  /** The schema's bundle. */
+  /** The bundled schema module, or null if none was pushed. */
   readonly schema: { readonly sha256: string; readonly source: string } | null;
   readonly declared: DeclaredSchema;
-  /** Version of the CLI that pushed it. */
+  /** Version of the CLI that pushed the deployment. */
   readonly udfServerVersion: string;
-  /** The folder of the functions, as `convex/`. */
+  /** Folder that contains the functions, such as `convex/`. */
   readonly functions: string;
-  /** ISO 8601; of the end of the push. */
+  /** Time at which the push finished, in ISO 8601. */
   readonly deployedAt: string;
   readonly message: string | null;
 }
 
-/** A module as it is pushed. */
+/** A module as the CLI sends it in a push request. */
 export interface PushedModule {
   readonly path: string;
   readonly source: string;
@@ -51,7 +51,7 @@ export interface Push {
   readonly indexes: IndexChange;
 }
 
-/** The push itself is wrong; the CLI prints why. */
+/** Error for an invalid push request. The CLI prints its message. */
 export class BadPush extends Error {
   override readonly name = "BadPush";
 }
@@ -81,18 +81,21 @@ export class Deployments {
     return this.current;
   }
 
-  /** Tables of the schema in force. */
+  /** Table names of the deployed schema. */
   get tables(): readonly string[] {
     return this.current?.declared.tables ?? [];
   }
 
-  /** Whether a function's module was deployed. @param path as `data:query` */
+  /** Returns whether a function's module is deployed. @param path function path, such as `data:query` */
   has(path: string): boolean {
     const module = `${path.replace(/(\.js)?:.*$/, "")}.js`;
     return this.current?.modules.some((deployed) => deployed.path === module) ?? false;
   }
 
-  /** What a push would make of what is there; changes nothing. @throws BadPush */
+  /**
+   * Computes the deployment and index changes that a push would produce, without applying them.
+   * @throws InvalidPushError
+   */
   evaluate(request: PushRequest): Push {
     const { appDefinition: app, componentDefinitions, functions } = request;
     if (componentDefinitions.length > 0)
@@ -126,7 +129,7 @@ export class Deployments {
     return { id: randomUUID(), next, indexes: indexChange(this.current?.declared.indexes ?? [], declared.indexes) };
   }
 
-  /** Takes a push, which is in force when it is finished. @throws BadPush */
+  /** Registers a pending push, which takes effect at `finish`. @throws InvalidPushError */
   start(request: PushRequest): Push {
     const push = this.evaluate(request);
     this.pending.set(push.id, push);
@@ -134,9 +137,9 @@ export class Deployments {
   }
 
   /**
-   * Puts a push in force.
-   * @returns it, and what was in force before
-   * @throws BadPush when it was not started here
+   * Activates a pending push.
+   * @returns the push and the previous deployment
+   * @throws InvalidPushError if this process did not start the push
    */
   async finish(id: string, message: string | null): Promise<{ push: Push; before: Deployment | undefined }> {
     const push = this.pending.get(id);

@@ -1,20 +1,20 @@
-/** The functions' environment variables (`convex env`), which an export does not carry. */
+/** Stores the deployment's environment variables (`convex env`). Exports do not include them. */
 import type { DocumentStore } from "../store/store";
 
 const PREFIX = "env:";
-/** Convex's own limits. */
+/** Convex's limits on variable names and values. */
 const NAME = /^[A-Za-z_][A-Za-z0-9_]{0,39}$/;
 const MAX_VALUE_BYTES = 8192;
-/** Set by the backend itself. */
+/** Variables that the backend sets and users cannot change. */
 const OWN = ["CONVEX_CLOUD_URL", "CONVEX_SITE_URL"];
 
 export interface EnvironmentChange {
   readonly name: string;
-  /** null removes it. */
+  /** The new value, or null to remove the variable. */
   readonly value: string | null;
 }
 
-/** What is wrong with a change, or undefined. */
+/** Returns an error message if the change is invalid, otherwise undefined. */
 export function wrongChange({ name, value }: EnvironmentChange): string | undefined {
   if (!NAME.test(name))
     return `the name ${JSON.stringify(name)} is not one of letters, digits and _, 40 at most, no digit first`;
@@ -27,12 +27,12 @@ export function wrongChange({ name, value }: EnvironmentChange): string | undefi
 export class EnvironmentVariables {
   constructor(private readonly store: Pick<DocumentStore, "facts" | "setFact" | "removeFact">) {}
 
-  /** By name. */
+  /** Returns all variables, sorted by name. */
   async list(): Promise<{ name: string; value: string }[]> {
     return (await this.store.facts(PREFIX)).map(({ name, value }) => ({ name: name.slice(PREFIX.length), value }));
   }
 
-  /** All of them, or none when one is wrong. @throws what is wrong */
+  /** Applies all changes, or none if any is invalid. @throws Error that lists the invalid changes */
   async update(changes: readonly EnvironmentChange[]): Promise<void> {
     const wrong = changes.flatMap((change) => wrongChange(change) ?? []);
     if (wrong.length > 0) throw new Error(wrong.join("; "));

@@ -1,4 +1,4 @@
-/** Tables and indexes of a pushed schema, found in its text: the double runs nobody's code, the schema's included. */
+/** Extracts tables and indexes from a pushed schema's source text, because the double never runs pushed code. */
 export interface DeclaredIndex {
   /** `<table>.<index>` */
   readonly name: string;
@@ -8,20 +8,26 @@ export interface DeclaredIndex {
 export interface DeclaredSchema {
   readonly tables: readonly string[];
   readonly indexes: readonly DeclaredIndex[];
-  /** Whether documents are to be checked against it. */
+  /** Whether Convex should validate documents against the schema. */
   readonly schemaValidation: boolean;
 }
 
-/** The CLI shortens names, and keeps the long one beside: `o(Z, "defineTable")`. */
+/**
+ * Captures the minified name of `defineTable`. The CLI's bundle keeps the original name next to it: `o(Z,
+ * "defineTable")`.
+ */
 const SHORTENED = /\b\w+\(([\w$]+), "defineTable"\)/;
-/** .index("by_x", ["a", "b"]) or .index("by_x", { fields: ["a"] }) */
+/** Matches `.index("by_x", ["a", "b"])` or `.index("by_x", { fields: ["a"] })`. */
 const INDEX = /\.index\(\s*(["'])(\w+)\1\s*,\s*(?:\{[^}]*?fields\s*:\s*)?\[([^\]]*)\]/g;
 
-/** @param source a schema's bundle, as the CLI pushes it, or its text. Search and vector indexes are not looked for. */
+/**
+ * Extracts a schema's tables and indexes, except search and vector indexes.
+ * @param source the schema's source or the CLI's bundle of it
+ */
 export function declaredSchema(source: string): DeclaredSchema {
   const [, name = "defineTable"] = SHORTENED.exec(source) ?? [];
   const calls = new RegExp(`["']?(\\w+)["']?\\s*:\\s*${name.replaceAll("$", "\\$")}\\s*\\(`, "g");
-  // Convex's own code in the bundle has a schema of system tables.
+  // Skip the system tables that Convex's library code in the bundle defines.
   const starts = [...source.matchAll(calls)]
     .map((match) => ({ table: match[1], at: match.index }))
     .filter(({ table }) => !table.startsWith("_"));
@@ -32,7 +38,7 @@ export function declaredSchema(source: string): DeclaredSchema {
       fields: [...match[3].matchAll(/["']([^"']+)["']/g)].map(([, field]) => field),
     }));
   });
-  // Options follow the tables; before them the bundle has Convex's own code.
+  // Search for options only from the last table on, because the bundle starts with Convex's library code.
   const options = source.slice(starts.at(-1)?.at ?? 0);
   return {
     tables: starts.map(({ table }) => table),
@@ -47,7 +53,7 @@ export interface IndexChange {
   readonly identical: readonly DeclaredIndex[];
 }
 
-/** An index whose fields differ is removed and added. */
+/** Compares two lists of indexes. An index whose fields changed counts as both removed and added. */
 export function indexChange(before: readonly DeclaredIndex[], after: readonly DeclaredIndex[]): IndexChange {
   const key = ({ name, fields }: DeclaredIndex) => JSON.stringify([name, fields]);
   const [had, has] = [new Set(before.map(key)), new Set(after.map(key))];

@@ -1,4 +1,4 @@
-/** data.ts of the app: any table, by filters. */
+/** Double of the app's data.ts: generic queries and writes on any table. */
 import type { Reader, Writer } from "../store/documents";
 import { fieldsOf, stripped, type StoredDocument } from "../values/document";
 import { toText } from "../values/text";
@@ -41,7 +41,7 @@ async function upsert(
 ): Promise<Fields[]> {
   const known = new Map<string, Found>();
   if (onConflict.length > 0 && rows.length > 0) {
-    // Fields that have one value in all rows narrow the search.
+    // Narrow the scan by the conflict fields that have the same value in all rows.
     const constant = onConflict.filter((field) =>
       rows.every((row) => row[field] !== undefined && toText(row[field]) === toText(rows[0][field] as Value)),
     );
@@ -64,7 +64,7 @@ async function upsert(
     }
   }
   await db.insert(table, inserted);
-  // One by one: a row that comes twice builds on the first.
+  // Patch sequentially, so that a second row for the same document applies on top of the first.
   for (const change of changed)
     await db.patch(table, [{ ...change, document: (await db.get(table, change.document.id)) ?? change.document }]);
   return results;

@@ -1,8 +1,8 @@
-/** What data.ts of the app fills in where a row lacks it. */
+/** Default values that the app's data.ts adds to rows. */
 import { randomUUID } from "node:crypto";
 import type { Fields } from "../values/value";
 
-/** Times of some tables' own, set to the call's time. */
+/** Additional timestamp field by table, which defaults to the time of the insert. */
 const TIMES: Readonly<Record<string, string>> = {
   ideas: "ingested_at",
   telegram_posts: "ingested_at",

@@ -1,16 +1,16 @@
-/** What a public function of the app is, to the double. */
+/** Types with which the double defines the app's public Convex functions. */
 import type { Reader, Writer } from "../store/documents";
 import type { Fields, Value } from "../values/value";
 import type { Validator } from "./validate";
 
-/** File storage as functions see it. */
+/** File storage API available to functions. */
 export interface Files {
-  /** Keeps a file, and answers its id. */
+  /** Stores a file and returns its storage id. */
   store(content: Uint8Array, contentType: string): Promise<string>;
-  /** URL under which a stored file is served, or null when there is none. */
+  /** Returns a stored file's download URL, or null if the file does not exist. */
   url(db: Reader, storageId: string): Promise<string | null>;
   remove(db: Writer, storageId: string): Promise<void>;
-  /** URL that takes one upload. */
+  /** Returns a URL for uploading a file. */
   uploadUrl(): string;
 }
 
@@ -24,7 +24,7 @@ export interface QueryFunction {
 export interface MutationFunction {
   readonly kind: "mutation";
   readonly args: Arguments;
-  /** The tables it writes: mutations of one table run one after the other. */
+  /** Returns the tables that the mutation writes. Mutations of the same table are serialized. */
   tables(args: Fields): readonly string[];
   run(db: Writer, args: Fields, files: Files): Promise<Value>;
 }
@@ -34,5 +34,5 @@ export interface ActionFunction {
   run(files: Files, args: Fields): Promise<Value>;
 }
 export type PublicFunction = QueryFunction | MutationFunction | ActionFunction;
-/** By "module:function". */
+/** Public functions, keyed by "module:function". */
 export type Functions = Readonly<Record<string, PublicFunction>>;

@@ -1,4 +1,4 @@
-/** The feeds' tables: bingx_*.ts of the app. */
+/** Doubles of the app's bingx_*.ts functions, which read and write the market data tables. */
 import { fieldsOf } from "../values/document";
 import type { StoredDocument } from "../values/document";
 import type { Writer } from "../store/documents";
@@ -8,11 +8,11 @@ import { v, type Validator } from "./validate";
 
 export interface Feed {
   readonly table: string;
-  /** Fields whose values make rows of one group, in the index's order. */
+  /** Leading fields of the table's index, in order. Rows with equal values in them form a group. */
   readonly group: readonly string[];
-  /** The index's last field: a time, or a trade's id. */
+  /** Last field of the table's index: a timestamp or a trade id. */
   readonly last: string;
-  /** What else is part of the key in the app's Postgres. @default nothing */
+  /** Additional primary key columns in the app's Postgres table. @default none */
   readonly also?: readonly string[];
   readonly row: Readonly<Record<string, Validator>>;
 }
@@ -81,7 +81,7 @@ const trades: Feed = {
 
 export const FEED_TABLES: readonly Feed[] = [candles, tickers, markIndex, openInterest, orderbook, funding, trades];
 
-/** Documents of a group's rows that are there already, by the value of the feed's last field. */
+/** Returns the stored documents in the key range of one group's rows, keyed by the last index field. */
 async function existing(db: Writer, feed: Feed, rows: readonly Fields[]): Promise<Map<string, StoredDocument>> {
   const keys = rows.map((row) => row[feed.last] as string).sort();
   const documents = await db.range({
@@ -141,7 +141,7 @@ function rangeOf(feed: Feed, args: Fields) {
   return {
     table: feed.table,
     equal: feed.group.map((field) => [field, args[field] as string] as const),
-    // As in the app: an empty string is no bound.
+    // As in the app, an empty string means no bound.
     by: {
       field: feed.last,
       from: (args.start as string | undefined) || undefined,
@@ -162,7 +162,7 @@ function listByRange(feed: Feed): QueryFunction {
   };
 }
 
-/** A field of a pair's newest (or oldest) document by an index on pair and that field. */
+/** Builds a query that returns a pair's lowest ("asc") or highest ("desc") value of an indexed timestamp field. */
 function edgeTime(table: string, field: string, order: "asc" | "desc"): QueryFunction {
   return {
     kind: "query",

@@ -1,4 +1,4 @@
-/** Filters, order and window of data.ts of the app. */
+/** Filtering, sorting and pagination, as in the app's data.ts. */
 import { compareValues } from "../values/order";
 import { stripped } from "../values/document";
 import type { Fields, Value } from "../values/value";
@@ -21,7 +21,9 @@ function matchesILike(value: Value | undefined, pattern: string): boolean {
   return ends ? text.startsWith(core) : text === core;
 }
 
-/** As JavaScript compares, in the app's own code. */
+/**
+ * Evaluates a filter with JavaScript's comparison operators, as the app does for filters that Convex cannot evaluate.
+ */
 function matchesInCode(doc: Fields, { field, op, value }: Filter): boolean {
   const content = doc[field];
   switch (op) {
@@ -42,7 +44,7 @@ function matchesInCode(doc: Fields, { field, op, value }: Filter): boolean {
   }
 }
 
-/** As Convex's query filters compare, which the app uses when it can: there a missing field is less than everything. */
+/** Evaluates a filter like Convex's query filters, which the app prefers. A missing field sorts before every value. */
 function matchesInDatabase(doc: Fields, { field, op, value }: Filter): boolean {
   const content = doc[field];
   switch (op) {
@@ -62,7 +64,7 @@ function pushedDown({ op, value }: Filter): boolean {
   return ["eq", "gte", "lte", "is"].includes(op) || (op === "in" && Array.isArray(value) && value.length > 0);
 }
 
-/** Whether a document passes all of `filters` and, where there are any, one of `orFilters`. */
+/** Returns a predicate that requires all of `filters` and, if there are any, at least one of `orFilters`. */
 export function predicate(filters: readonly Filter[], orFilters: readonly Filter[] = []): (doc: Fields) => boolean {
   if (orFilters.length === 0 && filters.every(pushedDown))
     return (doc) => filters.every((filter) => matchesInDatabase(doc, filter));
@@ -71,7 +73,7 @@ export function predicate(filters: readonly Filter[], orFilters: readonly Filter
     (orFilters.length === 0 || orFilters.some((filter) => matchesInCode(doc, filter)));
 }
 
-/** Equalities with strings, by which a store may narrow its search. */
+/** Returns the string equality filters as [field, value] pairs, which the store can use to narrow a scan. */
 export function narrowing(filters: readonly Filter[]): [string, string][] {
   return filters.flatMap(({ field, op, value }) =>
     op === "eq" && typeof value === "string" ? [[field, value] as [string, string]] : [],

@@ -1,4 +1,4 @@
-/** e2e.ts of the app: the probe, and the reset of its end-to-end tests. */
+/** Double of the app's e2e.ts: the health probe, and the database reset for its end-to-end tests. */
 import type { Writer } from "../store/documents";
 import type { Functions } from "./definition";
 import { v } from "./validate";

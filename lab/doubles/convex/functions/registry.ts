@@ -14,7 +14,7 @@ export const FUNCTIONS: Functions = {
   ...STORAGE_FUNCTIONS,
 };
 
-/** "mod:fn" and "mod.js:fn" are the same function. */
+/** Looks up a public function by "mod:fn" or "mod.js:fn". Throws if it is unknown or not of the given kind. */
 export function publicFunction(path: string, kind?: PublicFunction["kind"]): PublicFunction {
   const name = path.replace(/\.js:/, ":");
   const found = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;

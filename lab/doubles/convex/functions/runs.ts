@@ -21,18 +21,18 @@ interface Run {
   readonly fields: Fields;
 }
 
-/** What a run reports, before it has reported anything. */
+/** Initial values of a run's result fields. */
 const EMPTY_RESULT: Fields = {
   ...Object.fromEntries(["new", "updated", "error"].map((kind) => [`${kind}_count`, 0])),
   ...Object.fromEntries(Object.keys(quality).map((name) => [name, null])),
 };
 
-/** The defaults, with each given argument of the same name in their place. */
+/** Returns the defaults, each overridden by the argument of the same name if it is set. */
 function fillDefaults(defaults: Fields, args: Fields): Fields {
   return Object.fromEntries(Object.entries(defaults).map(([name, value]) => [name, args[name] ?? value]));
 }
 
-/** Fields that every new run has, in both tables. */
+/** Returns the fields common to new rows of ingestion_runs and sync_runs. */
 function newRun(args: Fields, now: string): Fields {
   const times = { created_at: now, started_at: now, updated_at: now, finished_at: null };
   return { id: randomUUID(), ...fillDefaults({ status: "running", ...times, ...EMPTY_RESULT }, args) };
@@ -45,7 +45,9 @@ const ingestionRun = (args: Fields, now: string): Fields => ({
 
 const clamp = (value: number, least: number, most: number): number => Math.max(least, Math.min(value, most));
 
-/** Newest first. With a feed, it looks among 25 times as many runs (100 to 1000), as the app does. */
+/**
+ * Returns up to `count` runs, newest first. To filter by feed it scans 25 times as many (100 to 1000), as the app does.
+ */
 async function ingestionRuns(db: Reader, args: Fields, count: number): Promise<Run[]> {
   const equal: [string, string | null][] = [];
   if (args.source_type) {
@@ -150,7 +152,7 @@ const startIfIdle: MutationFunction = {
     const cutoff = minutes > 0 ? Date.parse(now) - minutes * 60_000 : -Infinity;
     const key = fillDefaults({ source_type: null, source_id: null, feed: null }, args);
     const running = (await ingestionRuns(db, key, 100)).filter(({ fields }) => fields.status === "running");
-    // A run whose start cannot be read is never stale: it blocks.
+    // A run with an invalid start time never becomes stale, so it blocks new runs.
     const stale = running.filter(({ fields }) => Date.parse(String(fields.started_at)) < cutoff);
     await db.patch(
       "ingestion_runs",

@@ -1,4 +1,4 @@
-/** storage.ts of the app, and one function more: the app has none that makes an upload URL. */
+/** Double of the app's storage.ts, plus `generateUploadUrl`, which the app lacks. */
 import { STORAGE_TABLE } from "../schema";
 import type { Functions } from "./definition";
 import { v } from "./validate";

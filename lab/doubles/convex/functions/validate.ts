@@ -1,7 +1,7 @@
-/** The few validators that the app's functions declare, with Convex's meaning: objects take no extra field. */
+/** The subset of Convex's argument validators that the app uses. As in Convex, objects may not have extra fields. */
 import { isFields, type Value } from "../values/value";
 
-/** What is wrong with a value, or undefined. */
+/** Returns an error message if the value is invalid, otherwise undefined. */
 export type Validator = (value: Value | undefined, path: string) => string | undefined;
 
 const kind =
@@ -68,7 +68,7 @@ export class ArgumentValidationError extends Error {
   override readonly name = "ArgumentValidationError";
 }
 
-/** @throws ArgumentValidationError with the path of the first thing that is wrong */
+/** @throws ArgumentValidationError with the path of the first invalid value */
 export function validateArguments(args: Value, fields: Readonly<Record<string, Validator>>): void {
   const wrong = object(fields)(args, "");
   if (wrong) throw new ArgumentValidationError(wrong);

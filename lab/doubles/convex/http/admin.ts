@@ -1,4 +1,4 @@
-/** What only the holder of an admin key may ask: system queries, exports and imports. */
+/** Routes that require an admin key: system queries, exports and imports. */
 import { isAdminKey } from "../admin/admin-key";
 import type { Objects } from "../objects/objects";
 import type { Settings } from "../settings";
@@ -8,7 +8,7 @@ import { callFrom } from "./calls";
 import { failure, json, type Route } from "./server";
 import { SystemUnavailable, systemQuery, type SystemParts } from "./system-queries";
 
-/** Header `Authorization: Convex <key>`. */
+/** Returns a function that verifies an admin key, which clients send as `Authorization: Convex <key>`. */
 export function adminCheck({ instanceName, instanceSecret }: Settings): (key: string) => boolean {
   return (key) => isAdminKey(key, instanceName, instanceSecret);
 }
@@ -116,7 +116,7 @@ export function adminRoutes(parts: SystemParts, objects: Objects, isAdmin: (key:
   };
 }
 
-/** POST /api/query of a path under _system; other calls are not for this route. */
+/** Handles POST /api/query for functions under `_system/`. Returns undefined for any other request. */
 async function systemCall(
   parts: SystemParts,
   request: Request,

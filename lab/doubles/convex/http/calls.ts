@@ -1,24 +1,24 @@
-/** POST /api/query, /api/mutation and /api/action. */
+/** Parses and runs the function calls of POST /api/query, /api/mutation and /api/action. */
 import type { Files, PublicFunction } from "../functions/definition";
 import { publicFunction } from "../functions/registry";
 import { validateArguments } from "../functions/validate";
 import type { DocumentStore } from "../store/store";
 import { decodeWire, encodeClean, encodeWire, isFields, type Fields, type Value } from "../values/value";
 
-/** Errors of the backend, not of a function: the caller may try again. */
+/** A retryable failure of the backend, as opposed to an error thrown by a function. */
 export class Unavailable extends Error {
   override readonly name = "Unavailable";
 }
 
 export class Caller {
-  /** @param isThere whether a function may be called: its module was deployed, or nobody asks for that */
+  /** @param isCallable returns whether a function's module is deployed, or always true if no deploy is required */
   constructor(
     private readonly store: DocumentStore,
     private readonly files: Files,
     private readonly isThere: (path: string) => boolean = () => true,
   ) {}
 
-  /** Runs a public function by name. @throws what the function throws */
+  /** Runs a public function by name. @throws any error that the function throws */
   async call(path: string, args: Fields, kind?: PublicFunction["kind"]): Promise<Value> {
     if (!this.isThere(path))
       throw new Error(
@@ -43,7 +43,10 @@ export class BadCall extends Error {
   override readonly name = "BadCall";
 }
 
-/** Reads a call's body: {path, args, format}; args may be an object or a list of one, as ConvexHttpClient sends it. */
+/**
+ * Parses a request body `{path, args, format}`. `args` is an object or, as ConvexHttpClient sends it, an array of one
+ * object.
+ */
 export function callFrom(body: unknown): Call {
   if (typeof body !== "object" || body === null)
     throw new BadCall("the body must be an object with path, args and format");

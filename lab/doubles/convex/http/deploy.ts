@@ -1,4 +1,4 @@
-/** `convex deploy` and `convex env`: the push protocol as the CLI speaks it, and environment variables. */
+/** Routes for `convex deploy` (the CLI's push protocol) and `convex env`. */
 import { brotliDecompressSync } from "node:zlib";
 import { BadPush, type Deployments, type Push, type PushRequest } from "../deploy/deployments";
 import type { EnvironmentChange, EnvironmentVariables } from "../deploy/environment";
@@ -10,7 +10,7 @@ export interface DeployParts {
   readonly store: DocumentStore;
   readonly deployments: Deployments;
   readonly environment: EnvironmentVariables;
-  /** Addresses of the instance, as its clients see them. */
+  /** Public URLs of the instance. */
   readonly origins: { readonly cloud: string; readonly site: string };
 }
 
@@ -29,7 +29,10 @@ function schemaChange({ id, indexes }: Push) {
   return { allocatedComponentIds: {}, schemaIds: { "": id }, indexDiffs: { "": indexDiff(indexes) } };
 }
 
-/** What the CLI generates code from. The double analyses no module: their functions are not told. */
+/**
+ * Returns the analysis from which the CLI generates code. It lists no functions, because the double does not analyze
+ * modules.
+ */
 function analysis({ next }: Push) {
   const definition = {
     path: "",
@@ -53,7 +56,9 @@ function analysis({ next }: Push) {
   };
 }
 
-/** A schema as the backend tells it; documents may be anything, for the double does not read validators. */
+/**
+ * Returns a schema in the backend's JSON format. Every document type is "any", because the double ignores validators.
+ */
 export function schemaJson(tables: readonly string[], indexes: readonly DeclaredIndex[], schemaValidation: boolean) {
   const of = (table: string) =>
     indexes
@@ -79,7 +84,11 @@ async function body<T>(request: Request): Promise<T> {
 
 type Handler = (request: Request) => Promise<Response>;
 
-/** @param isAdmin of the key in a push's body @param refused the answer to a request without the right header */
+/**
+ * Returns the handler for push and environment variable requests.
+ * @param isAdmin verifies the admin key in a push's body
+ * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
+ */
 export function deployRoutes(
   { store, deployments, environment, origins }: DeployParts,
   isAdmin: (key: string) => boolean,

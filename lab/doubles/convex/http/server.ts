@@ -1,4 +1,4 @@
-/** What the two ports answer. */
+/** HTTP routing of the Convex double, with the routes for function calls, files and status. */
 import type { StorageFiles } from "../storage-files";
 import { BadCall, callFrom, type Caller } from "./calls";
 
@@ -10,7 +10,7 @@ const KINDS = {
   "/api/action": "action",
   "/api/function": undefined,
 } as const;
-/** Browsers may call it from anywhere, as the real one lets them. */
+/** CORS headers that allow every origin, as the real backend does. */
 const CORS = {
   "access-control-allow-origin": "*",
   "access-control-allow-headers": "*",
@@ -25,7 +25,9 @@ export function failure(status: number, code: string, message: string): Response
   return json({ code, message }, status);
 }
 
-/** Public functions. A function's own failure is answered with 200, as the real backend does. */
+/**
+ * Returns the route that calls public functions. As in the real backend, an error thrown by a function has status 200.
+ */
 export function callRoute(caller: Caller): Route {
   return async (request, url) => {
     if (request.method !== "POST" || !Object.hasOwn(KINDS, url.pathname)) return undefined;
@@ -48,7 +50,10 @@ export function callRoute(caller: Caller): Route {
   };
 }
 
-/** The database's and the network's errors carry a code; a function's do not. */
+/**
+ * Returns whether an error is a backend failure. Database and network errors have a code; errors thrown by functions do
+ * not.
+ */
 function isUnavailable(error: Error): boolean {
   return error.name === "LeaseLost" || "code" in error || "errno" in error;
 }
@@ -82,7 +87,7 @@ export function fileRoutes(files: StorageFiles): Route {
   };
 }
 
-/** Health, and what it is. */
+/** Returns the route for /version (the health check), /instance_name, / and CORS preflight requests. */
 export function statusRoutes(instanceName: string, version: string): Route {
   const text = (content: string) =>
     new Response(content, { headers: { "content-type": "text/plain; charset=utf-8", ...CORS } });
@@ -99,7 +104,7 @@ export function statusRoutes(instanceName: string, version: string): Route {
   };
 }
 
-/** Asks each route in turn. An error of none of them is the backend's: 503, and one line in the log. */
+/** Tries each route in order and returns the first response. An uncaught error is logged and returned as 503. */
 export async function answer(
   routes: readonly Route[],
   request: Request,

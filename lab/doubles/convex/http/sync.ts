@@ -1,7 +1,7 @@
-/** The sync protocol (websocket /api/<version>/sync), as much of it as a client that subscribes to queries needs. */
+/** The subset of Convex's sync protocol (WebSocket /api/<version>/sync) that query subscriptions need. */
 import { decodeWire, encodeInt64, encodeWire, isFields, type Fields, type Value } from "../values/value";
 
-/** What a client says; other kinds are not served. */
+/** The client messages that the double supports. */
 type ClientMessage =
   | { type: "Connect" }
   | { type: "Event" }
@@ -24,13 +24,13 @@ interface Version {
 interface Subscription {
   readonly path: string;
   readonly args: Fields;
-  /** What the client was told last, to tell it changes only. */
+  /** Last result sent to the client, as JSON, so that only changes are sent. */
   told?: string;
 }
 
 export interface SyncParts {
   isAdmin(key: string): boolean;
-  /** Runs a query. @param admin whether it may be one of the system's */
+  /** Runs a query. @param admin whether system queries are allowed */
   query(path: string, args: Fields, admin: boolean): Promise<Value>;
   send(message: object): void;
 }
@@ -39,7 +39,7 @@ function wireVersion({ querySet, identity, ts }: Version) {
   return { querySet, identity, ts: encodeInt64(ts) };
 }
 
-/** One client's session. Messages are handled in the order in which they came. */
+/** One client's WebSocket session. Messages are handled in order of arrival. */
 export class SyncSession {
   private version: Version = { querySet: 0, identity: 0, ts: 0n };
   private admin = false;
@@ -52,7 +52,7 @@ export class SyncSession {
     return this.enqueue(() => this.handle(JSON.parse(text) as ClientMessage));
   }
 
-  /** Tells the client which of its queries have another answer now. */
+  /** Reruns the subscribed queries and sends the results that changed. */
   refresh(): Promise<void> {
     return this.enqueue(async () => {
       const modifications = await this.changes();

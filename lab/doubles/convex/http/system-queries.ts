@@ -1,4 +1,4 @@
-/** The system queries that the CLI and operators use; for admins only. */
+/** The `_system` queries that the CLI and operators use. They require an admin key. */
 import type { Deployments } from "../deploy/deployments";
 import type { EnvironmentVariables } from "../deploy/environment";
 import { FUNCTIONS } from "../functions/registry";
@@ -17,13 +17,13 @@ export interface SystemParts {
   readonly imports: Imports;
   readonly deployments: Deployments;
   readonly environment: EnvironmentVariables;
-  /** The instance's address, as its clients see it. */
+  /** Public URL of the instance. */
   readonly cloudOrigin: string;
-  /** When tables can be counted, milliseconds since 1970. */
+  /** Time from which table sizes are available, in Unix milliseconds. */
   readonly countsFrom: number;
 }
 
-/** Not now; the caller may try again. */
+/** Error of a system query that is temporarily unavailable and can be retried. */
 export class SystemUnavailable extends Error {
   override readonly name = "SystemUnavailable";
   constructor(
@@ -34,7 +34,7 @@ export class SystemUnavailable extends Error {
   }
 }
 
-/** Without the checkpoints by table of the real one. */
+/** Formats an import as `queryImport` returns it, but without the real backend's per-table checkpoints. */
 function importValue({ id, requested, mode, state }: ImportRecord): Fields {
   const told = state.state === "completed" ? { ...state, num_rows_written: BigInt(state.num_rows_written) } : state;
   return {
@@ -60,17 +60,19 @@ function exportValue(exports: Exports): Value {
   };
 }
 
-/** Queries may not answer more at once. */
+/** Maximum number of documents per page of a query result. */
 const MAX_PAGE = 10_000;
 
-/** A file's metadata as functions see it: its size is a float, and it says nothing of objects. */
+/**
+ * Returns a document's client-visible fields. For file metadata, the size becomes a float and object keys are omitted.
+ */
 function publicDocument(table: string, document: StoredDocument): Fields {
   if (table !== STORAGE_TABLE) return fieldsOf(document);
   const { contentType, sha256, size } = fileEntry(fieldsOf(document));
   return { _id: document.id, _creationTime: document.creationTime, contentType, sha256, size };
 }
 
-/** A page of a table; the cursor is the last document's place in the order. */
+/** Returns a page of a table. The cursor encodes the last document's creation time and id. */
 async function tableData({ store }: SystemParts, args: Fields): Promise<Value> {
   const {
     table,
@@ -93,7 +95,7 @@ async function tableData({ store }: SystemParts, args: Fields): Promise<Value> {
   };
 }
 
-/** Functions whose modules were deployed, as far as the double has them; it says nothing of their arguments. */
+/** Lists the double's functions whose modules are deployed. Argument and return types are reported as "any". */
 function functionSpecs({ deployments }: SystemParts): Value {
   const kinds = { query: "Query", mutation: "Mutation", action: "Action" } as const;
   const there = Object.entries(FUNCTIONS).filter(([path]) => deployments.has(path));
@@ -141,7 +143,7 @@ const QUERIES: Readonly<Record<string, (parts: SystemParts, args: Fields) => Val
   },
 };
 
-/** @throws when there is no such query */
+/** Runs a system query by path. @throws Error if the query is unknown */
 export async function systemQuery(parts: SystemParts, path: string, args: Fields): Promise<Value> {
   const name = path.replace(/\.js(?=:|$)/, "").replace(/:default$/, "");
   if (!Object.hasOwn(QUERIES, name))

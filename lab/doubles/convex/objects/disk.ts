@@ -1,11 +1,11 @@
-/** A folder, for a backend without S3. */
+/** Object store in a local folder, for a backend without S3. */
 import { createReadStream, createWriteStream, mkdirSync } from "node:fs";
 import { open, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import type { Bucket, Objects } from "./objects";
 
-/** @param folder made when it is not there */
+/** @param folder root folder, created if it is missing */
 export function diskObjects(folder: string): Objects {
   const path = (bucket: Bucket, key: string) => join(folder, bucket, key);
   const prepared = (bucket: Bucket, key: string) => {

@@ -1,20 +1,22 @@
-/** Where files, exports and uploads lie: buckets in the cluster, a folder on the legacy host. */
+/**
+ * Interface of the object store for files, exports and uploads: S3 buckets in the cluster, a folder on the legacy host.
+ */
 export const BUCKETS = ["files", "exports", "imports"] as const;
 export type Bucket = (typeof BUCKETS)[number];
 
 export interface ObjectSink {
   write(chunk: Uint8Array): Promise<void>;
-  /** The object is there once this resolves. */
+  /** Completes the write. The object exists once this resolves. */
   end(): Promise<void>;
 }
 
 export interface Objects {
-  /** Kind and place, which a database must not change: "s3" or "local". */
+  /** Type of the object store, which must not change during a database's lifetime. */
   readonly kind: "s3" | "local";
   put(bucket: Bucket, key: string, content: Uint8Array, contentType?: string): Promise<void>;
-  /** Writes an object piece by piece, in flat memory. */
+  /** Opens an object for writing in chunks, with constant memory use. */
   sink(bucket: Bucket, key: string, contentType: string): ObjectSink;
-  /** Bytes of an object from `start` to before `end`. @throws when there is no such object */
+  /** Reads an object's bytes from `start` (inclusive) to `end` (exclusive). @throws if the object does not exist */
   read(bucket: Bucket, key: string, start: number, end: number): Promise<Uint8Array>;
   stream(bucket: Bucket, key: string): ReadableStream<Uint8Array>;
   exists(bucket: Bucket, key: string): Promise<boolean>;

@@ -1,4 +1,4 @@
-/** Buckets of an S3 service, path style. Like the real backend, it makes none. */
+/** Object store in S3, with path-style URLs. Like the real backend, it does not create buckets. */
 import { S3Client } from "bun";
 import type { Bucket, Objects } from "./objects";
 
@@ -10,10 +10,10 @@ export interface S3Settings {
   readonly buckets: Readonly<Record<Bucket, string>>;
 }
 
-/** S3 takes parts from this size on; a larger one only costs memory. */
+/** S3's minimum part size for multipart uploads. Larger parts would only use more memory. */
 const PART_SIZE = 5 * 1024 * 1024;
 
-/** @param prefix starts every key: instances may share buckets */
+/** @param prefix prepended to every key, so that instances can share buckets */
 export function s3Objects(settings: S3Settings, prefix: string): Objects {
   const { endpoint, region, accessKeyId, secretAccessKey } = settings;
   const client = new S3Client({ endpoint, region, accessKeyId, secretAccessKey, virtualHostedStyle: false });

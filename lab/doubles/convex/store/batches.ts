@@ -1,4 +1,4 @@
-/** Mutations that wait for the same tables share one transaction: what a commit costs is paid once for all of them. */
+/** Group commit: mutations queued for the same tables share one transaction, to amortize the cost of a commit. */
 import type { Writer } from "./documents";
 
 type Mutation = (db: Writer) => Promise<unknown>;
@@ -9,15 +9,15 @@ interface Waiting {
   reject(error: unknown): void;
 }
 
-/** The most that share a transaction: it bounds how long the first waits for the last. */
+/** Maximum number of mutations per transaction, which bounds how long the first waits for the last. */
 const MAX_SHARED = 64;
 
 export class Batches {
   private readonly waiting = new Map<string, Waiting[]>();
 
   /**
-   * @param turn runs a drain when the tables are free
-   * @param transaction all that `run` writes, or nothing when it throws
+   * @param withTableLocks runs a batch once its tables are free
+   * @param transaction commits all writes of `run`, or none if it throws
    */
   constructor(
     private readonly turn: (tables: readonly string[], run: () => Promise<void>) => Promise<void>,
@@ -47,7 +47,10 @@ export class Batches {
     });
   }
 
-  /** One after the other in one transaction; when one of them fails, each in its own, so only the guilty one fails. */
+  /**
+   * Runs the mutations sequentially in one transaction. If one throws, each is retried in its own, so that the others
+   * succeed.
+   */
   private async run(batch: readonly Waiting[]): Promise<void> {
     let failedByItself = false;
     const shared = this.transaction(async (db) => {
@@ -63,7 +66,7 @@ export class Batches {
     await shared.then(
       (values) => batch.forEach(({ resolve }, i) => resolve(values[i])),
       async (error: unknown) => {
-        // A commit whose answer was lost may have been made: then nothing may run twice.
+        // Never retry after a commit error: the commit may have succeeded, and no mutation may run twice.
         if (batch.length === 1 || !failedByItself) batch.forEach(({ reject }) => reject(error));
         else for (const { run, resolve, reject } of batch) await this.transaction(run).then(resolve, reject);
       },

@@ -1,22 +1,25 @@
-/** What a function may do with documents, inside its transaction. */
+/** Document operations available to a Convex function within its transaction. */
 import type { StoredDocument } from "../values/document";
 import type { Fields } from "../values/value";
 
 export interface IndexRange {
   readonly table: string;
-  /** Leading fields of an index with the value each must have; null also finds documents without the field. */
+  /** Required values of the index's leading fields. null also matches documents without the field. */
   readonly equal: readonly (readonly [field: string, value: string | null])[];
-  /** The index's next field: bounds (both included), and the order of the answer. Without it, creation time orders. */
+  /**
+   * The next index field, which sorts the result, with inclusive bounds. If unset, the result is sorted by creation
+   * time.
+   */
   readonly by?: { readonly field: string; readonly from?: string; readonly to?: string };
-  /** @default "asc" */
+  /** Sort direction. @default "asc" */
   readonly order?: "asc" | "desc";
-  /** @default all */
+  /** Maximum number of documents. @default unlimited */
   readonly limit?: number;
 }
 
 export interface Reader {
   range(query: IndexRange): Promise<StoredDocument[]>;
-  /** Every document of a table, oldest first; of a table that is not there, none. Fields in `equal` narrow it. */
+  /** Yields a table's documents that match `equal`, oldest first. A missing table yields nothing. */
   scan(table: string, equal?: readonly (readonly [field: string, value: string])[]): AsyncIterable<StoredDocument>;
   get(table: string, id: string): Promise<StoredDocument | undefined>;
 }

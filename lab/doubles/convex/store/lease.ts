@@ -1,12 +1,17 @@
-/** One backend writes at a time: the newest by its own clock, as crates/postgres/src/lib.rs has it. */
+/**
+ * Single-writer lease. As in Convex's crates/postgres/src/lib.rs, the backend with the latest start time, by its own
+ * clock, holds it.
+ */
 import type { Database, Sql } from "./sql";
 
-/** Another backend has taken the lease: this one must stop. */
+/** Thrown when another backend has acquired the lease, so this backend must stop. */
 export class LeaseLost extends Error {
   override readonly name = "LeaseLost";
 }
 
-/** The real backend counts nanoseconds, which are too large for JavaScript's exact numbers. */
+/**
+ * Returns the Unix time in microseconds. The real backend uses nanoseconds, which exceed JavaScript's safe integers.
+ */
 const microseconds = (): bigint => BigInt(Math.round((performance.timeOrigin + performance.now()) * 1_000));
 
 export class Lease {
@@ -16,8 +21,8 @@ export class Lease {
   ) {}
 
   /**
-   * Takes the lease from its present holder, and waits for that holder's writes in flight.
-   * @throws Error when this machine's clock is behind the last holder's: the backend can start once the clock has caught up
+   * Acquires the lease from its current holder, after that holder's writes in flight have finished.
+   * @throws Error if this machine's clock is behind the last holder's timestamp; retry once it has caught up
    */
   static async take(db: Database, now = microseconds()): Promise<Lease> {
     const number = await db.transaction(async (sql) => {
@@ -29,11 +34,12 @@ export class Lease {
       if (!row) throw new Error("failed to acquire lease: Already acquired with higher timestamp");
       return now;
     });
-    // The row stays shared until the write commits, so no newcomer gets in between. SQLite locks the whole file.
+    // FOR SHARE locks the lease row until a write commits, so no other backend can acquire it meanwhile. SQLite locks
+    // the whole file.
     return new Lease(number, db.dialect.json === "json" ? " FOR SHARE" : "");
   }
 
-  /** @throws LeaseLost */
+  /** Verifies that this backend holds the lease, and locks it for the transaction. @throws LeaseLost */
   async hold(sql: Sql): Promise<void> {
     const [row] = await sql.all(`SELECT number FROM lease${this.shared}`);
     if (BigInt(row.number as string | number) !== this.number)

@@ -1,4 +1,4 @@
-/** Postgres, through Bun's own client. */
+/** Postgres implementation of `Database`, using Bun's built-in client. */
 import { SQL } from "bun";
 import type { Database, Dialect, Param, Row, Sql } from "./sql";
 
@@ -23,14 +23,14 @@ const statements = (runner: Runner): Sql => ({
 });
 
 export interface PostgresSettings {
-  /** With the database as its path. */
+  /** Connection URL, including the database name. */
   readonly url: string;
   readonly maxConnections: number;
   readonly tls: boolean;
 }
 
 export function openPostgres({ url, maxConnections, tls }: PostgresSettings): Database {
-  // A connection that cannot be made fails the call in time for a health check to see it.
+  // The short connection timeout makes a request fail before a health check times out.
   const pool = new SQL({
     url,
     max: maxConnections,

@@ -1,35 +1,35 @@
-/** What the document store needs of a database: Postgres in the cluster, SQLite on the legacy host. */
+/** SQL interface of the document store, implemented by Postgres in the cluster and SQLite on the legacy host. */
 export type Param = string | number | null;
 export type Row = Readonly<Record<string, unknown>>;
 
 export interface Sql {
-  /** Parameters are $1, $2, … */
+  /** Runs a statement with the placeholders $1, $2, … and returns all rows. */
   all(text: string, params?: readonly Param[]): Promise<Row[]>;
 }
 
-/** Pieces that the two databases spell differently. */
+/** SQL fragments that differ between Postgres and SQLite. */
 export interface Dialect {
-  /** Type of a column that keeps JSON text to the letter and answers ->>. */
+  /** Column type that preserves JSON text exactly and supports the ->> operator. */
   readonly json: string;
-  /** A column of type json, as text. */
+  /** Returns an expression that casts a JSON column to text. */
   text(column: string): string;
-  /** Makes text compare byte by byte, as Convex orders strings. */
+  /** Collation clause for bytewise comparison, which is how Convex orders strings. */
   readonly bytewise: string;
   /** Type of a float column. */
   readonly float: string;
-  /** FROM item that yields a JSON list's lists of three as columns a (text), b (float) and c (json). */
+  /** Returns a FROM item that expands a JSON array of triples into the columns a (text), b (float) and c (json). */
   triples(param: string): string;
-  /** SELECT of a JSON list's strings. */
+  /** Returns a SELECT that yields each string of a JSON array. */
   strings(param: string): string;
 }
 
 export interface Database {
   readonly dialect: Dialect;
-  /** Reads of one statement each. */
+  /** Runs single read statements outside any transaction. */
   readonly reads: Sql;
-  /** A transaction that writes, or does nothing when `run` throws. */
+  /** Runs `run` in a write transaction, which is rolled back if it throws. */
   transaction<T>(run: (sql: Sql) => Promise<T>): Promise<T>;
-  /** Reads that all see the same moment, even when others write meanwhile. */
+  /** Runs `run` in a read transaction that sees a consistent snapshot, despite concurrent writes. */
   snapshot<T>(run: (sql: Sql) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }

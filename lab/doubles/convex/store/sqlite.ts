@@ -1,4 +1,4 @@
-/** SQLite in a file, for a backend without Postgres. */
+/** SQLite implementation of `Database`, for a backend without Postgres. */
 import { SQL } from "bun";
 import type { Database, Dialect, Param, Row, Sql } from "./sql";
 
@@ -21,7 +21,7 @@ const statements = (file: SQL): Sql => ({
 export async function openSqlite(path: string): Promise<Database> {
   const open = async () => {
     const file = new SQL({ adapter: "sqlite", filename: path, create: true });
-    // A reader never waits for the writer; a commit is on disk before it is answered.
+    // WAL keeps the writer from blocking readers, and FULL syncs each commit to disk before it returns.
     for (const pragma of ["journal_mode = WAL", "synchronous = FULL", "busy_timeout = 5000"])
       await file.unsafe(`PRAGMA ${pragma}`);
     return file;

@@ -1,4 +1,4 @@
-/** Documents in tables, in a database that keeps them over restarts. */
+/** The Convex double's document store, persisted in a SQL database. */
 import { INDEXES, STORAGE_TABLE } from "../schema";
 import { newDocument, patched, type StoredDocument } from "../values/document";
 import { Batches } from "./batches";
@@ -8,11 +8,11 @@ import type { Database, Sql } from "./sql";
 import { Relation, type Page, type Table } from "./tables";
 import { Turns } from "./turns";
 
-/** Convex numbers user tables from here, and the system's own below. */
+/** First number that Convex assigns to a user table. System tables have lower numbers. */
 const FIRST_TABLE_NUMBER = 10_001;
 const FIRST_SYSTEM_NUMBER = 1;
 
-/** A relation that no table uses yet, or no more. A restart drops it. */
+/** A SQL relation that does not back a Convex table yet, or no longer does. It is dropped at the next start. */
 export interface StagedTable {
   readonly name: string;
   readonly relation: number;
@@ -34,8 +34,8 @@ export class DocumentStore {
   ) {}
 
   /**
-   * Takes the lease and makes what is missing.
-   * @param lost called by the first write after another backend took the lease
+   * Acquires the lease, creates missing tables and returns the store.
+   * @param onLeaseLost called on the first write after another backend has acquired the lease
    */
   static async open(db: Database, lost: (error: Error) => void): Promise<DocumentStore> {
     const store = new DocumentStore(db, await Lease.take(db), lost);
@@ -61,7 +61,7 @@ export class DocumentStore {
     );
   }
 
-  /** A transaction under the lease. */
+  /** Runs a write transaction after verifying the lease. */
   private async write<T>(run: (sql: Sql) => Promise<T>): Promise<T> {
     try {
       return await this.db.transaction(async (sql) => {
@@ -74,17 +74,17 @@ export class DocumentStore {
     }
   }
 
-  /** All tables by number, the system's own (with _) included. */
+  /** Returns all tables, including system tables (prefix `_`), ordered by number. */
   tables(): Table[] {
     return [...this.tablesByName.values()];
   }
 
-  /** Makes the tables that are not there yet, as the deployment of a schema does. */
+  /** Creates the tables that do not exist yet, as deploying a schema does. */
   make(names: readonly string[]): Promise<void> {
     return this.ensure(names);
   }
 
-  /** Makes the tables that are not there yet. */
+  /** Creates the tables that do not exist yet. */
   private async ensure(names: readonly string[]): Promise<void> {
     if (names.every((name) => this.tablesByName.has(name))) return;
     await this.turns.inTurn(["tables"], async () => {
@@ -107,7 +107,7 @@ export class DocumentStore {
     return number;
   }
 
-  /** Puts a relation in the place of a table's present one, and under a view for people with psql: convex_<table>. */
+  /** Makes a relation the table's current storage, and recreates the view convex_<table> for inspection with psql. */
   private async use(sql: Sql, { name, number, relation }: Table): Promise<void> {
     await sql.all(
       "INSERT INTO tables VALUES ($1, $2, $3) ON CONFLICT (name) DO UPDATE SET number = excluded.number, relation = excluded.relation",
@@ -164,12 +164,15 @@ export class DocumentStore {
     return this.turns.shared(() => run(this.reader(this.db.reads)));
   }
 
-  /** @param tables those it writes: two mutations of one table run one after the other */
+  /**
+   * Runs a mutation in a transaction.
+   * @param tables the tables that it writes; mutations of the same table are serialized
+   */
   async mutate<T>(tables: readonly string[], run: (db: Writer) => Promise<T>): Promise<T> {
     for (;;) {
       await this.ensure(tables);
       const done = await this.batches.add(tables, async (db) => {
-        // An import may have removed one while this waited.
+        // An import may have dropped a table while the mutation was queued. In that case, recreate it and retry.
         return tables.some((name) => !this.tablesByName.has(name)) ? undefined : { result: await run(db) };
       });
       if (done) return done.result;
@@ -180,12 +183,12 @@ export class DocumentStore {
     return this.turns.shared(async () => (await this.relation(this.db.reads, table)?.count()) ?? 0);
   }
 
-  /** Documents of a table in the order of their creation, after one of them; of a table that is not there, none. */
+  /** Returns a page of a table's documents in creation order, or an empty array if the table does not exist. */
   async page(table: string, page: Page): Promise<StoredDocument[]> {
     return this.turns.shared(async () => (await this.relation(this.db.reads, table)?.page(page)) ?? []);
   }
 
-  /** Makes a relation for a table's new content, which nobody sees before `swap`. */
+  /** Creates a relation for a table's new content, which is invisible until `swap`. */
   stage(name: string): Promise<StagedTable> {
     return this.write(async (sql) => {
       const relation = await this.newRelation(sql);
@@ -194,26 +197,26 @@ export class DocumentStore {
     });
   }
 
-  /** Adds documents as they are to a staged table. */
+  /** Inserts documents unchanged into a staged table. */
   async fill({ relation }: StagedTable, documents: readonly StoredDocument[]): Promise<void> {
     await this.write((sql) => new Relation(sql, this.db.dialect, relation).insert(documents));
   }
 
-  /** Makes a staged table that has been filled ready for use. */
+  /** Builds the indexes of a staged table after it has been filled. */
   async finish({ name, relation }: StagedTable): Promise<void> {
     await this.write((sql) => new Relation(sql, this.db.dialect, relation).index(name));
   }
 
-  /** Adds documents as they are to a table that is in use. */
+  /** Inserts documents unchanged into a live table. */
   async append(table: string, documents: readonly StoredDocument[]): Promise<void> {
     await this.ensure([table]);
     await this.turns.inTurn([table], () => this.write(async (sql) => this.relation(sql, table)!.insert(documents)));
   }
 
   /**
-   * Puts staged tables in use, all at one moment.
-   * @param numbers the tables' numbers, where they are known
-   * @param remove tables that go
+   * Atomically replaces live tables with staged ones.
+   * @param numbers preferred table numbers, by table name
+   * @param remove names of tables to drop
    */
   async swap(
     staged: readonly StagedTable[],
@@ -248,7 +251,7 @@ export class DocumentStore {
     await this.dropStaged();
   }
 
-  /** Drops the relations that no table uses. Waits for exports that still read them. */
+  /** Drops the relations that no table uses, after any exports that still read them have finished. */
   async dropStaged(): Promise<void> {
     const rows = await this.db.reads.all(`SELECT name FROM facts WHERE name LIKE '${STAGED}%'`);
     for (const row of rows) {
@@ -260,13 +263,16 @@ export class DocumentStore {
     }
   }
 
-  /** Facts are small texts of the double's own: states of exports and imports. */
+  /**
+   * Reads a value from `facts`, the double's internal key-value table, which holds data such as export and import
+   * states.
+   */
   async fact(name: string): Promise<string | undefined> {
     const [row] = await this.db.reads.all("SELECT value FROM facts WHERE name = $1", [name]);
     return row?.value as string | undefined;
   }
 
-  /** Facts whose names start alike. */
+  /** Returns the internal key-value entries whose names start with `prefix`. */
   async facts(prefix: string): Promise<{ name: string; value: string }[]> {
     const rows = await this.db.reads.all("SELECT name, value FROM facts WHERE substr(name, 1, $1) = $2 ORDER BY name", [
       prefix.length,
@@ -288,7 +294,7 @@ export class DocumentStore {
     await this.write((sql) => sql.all("DELETE FROM facts WHERE name = $1", [name]));
   }
 
-  /** Reads all tables as they are at one moment. */
+  /** Calls `run` with a consistent snapshot of all tables. */
   snapshot<T>(
     run: (tables: { table: Table; documents: () => AsyncIterable<StoredDocument> }[]) => Promise<T>,
   ): Promise<T> {

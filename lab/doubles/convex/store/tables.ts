@@ -1,4 +1,6 @@
-/** SQL for the documents of one table: a relation of its own, documents_<n>, with the schema's indexes. */
+/**
+ * SQL operations on the relation documents_<n>, which holds one Convex table's documents and has the schema's indexes.
+ */
 import { INDEXES } from "../schema";
 import type { StoredDocument } from "../values/document";
 import type { IndexRange } from "./documents";
@@ -6,21 +8,21 @@ import type { Dialect, Param, Row, Sql } from "./sql";
 
 export interface Table {
   readonly name: string;
-  /** The number that Convex gives a table; it survives export and import. */
+  /** Convex's table number. Export and import preserve it. */
   readonly number: number;
   /** Number of the relation that holds the documents: documents_<relation>. */
   readonly relation: number;
 }
 
-/** Documents in the order of their creation. */
+/** Selects a page of documents in creation order. */
 export interface Page {
   readonly order: "asc" | "desc";
   readonly limit: number;
-  /** The page begins after it. @default at the beginning */
+  /** Document after which the page starts. @default the start of the table */
   readonly after?: Pick<StoredDocument, "id" | "creationTime">;
 }
 
-/** A page of a scan: large enough that the way to the database does not count, small enough to keep memory flat. */
+/** Documents per query of a scan: enough to amortize the round trip, and few enough to keep memory use constant. */
 const PAGE = 1000;
 
 const literal = (text: string) => `'${text.replaceAll("'", "''")}'`;
@@ -53,8 +55,8 @@ export class Relation {
   }
 
   /**
-   * The schema's indexes for a table of this name, one by age and one by id. Filling is several times faster without:
-   * ids are random, so once their index outgrows the memory every row costs a read from the disk.
+   * Creates the schema's indexes for `table`, plus indexes on creation time and id. Bulk loading is several times
+   * faster without them: ids are random, so every row costs a disk read once their index outgrows memory.
    */
   async index(table: string): Promise<void> {
     await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
@@ -90,7 +92,7 @@ export class Relation {
     return rows.map(document);
   }
 
-  /** Oldest first, a page at a time. */
+  /** Yields the matching documents oldest first, fetching one page at a time. */
   async *scan(equal: readonly (readonly [string, string])[] = []): AsyncGenerator<StoredDocument> {
     let after: StoredDocument | undefined;
     for (;;) {

@@ -1,11 +1,11 @@
-/** Who waits for whom inside this process: writers of one table for each other, and all for a swap of tables. */
+/** In-process locks: writers of the same table are serialized, and a table swap excludes all other work. */
 export class Turns {
   private readonly tails = new Map<string, Promise<void>>();
   private active = 0;
   private gate: Promise<void> | undefined;
   private drained: (() => void) | undefined;
 
-  /** Runs beside others, never beside `alone`. */
+  /** Runs `run` under a shared lock, which excludes only `exclusive`. */
   async shared<T>(run: () => Promise<T>): Promise<T> {
     while (this.gate) await this.gate;
     this.active++;
@@ -16,9 +16,9 @@ export class Turns {
     }
   }
 
-  /** As shared, and one at a time for each of the names. */
+  /** Runs `run` under the shared lock, after all earlier calls for any of the same names. */
   inTurn<T>(names: readonly string[], run: () => Promise<T>): Promise<T> {
-    // One synchronous step joins all queues, so two callers meet in the same order in each.
+    // Join all queues synchronously, so that any two callers have the same order in every queue.
     const before = [...new Set(names)].map((name) => this.tails.get(name));
     const turn = Promise.all(before).then(() => this.shared(run));
     const tail = turn.then(
@@ -32,7 +32,7 @@ export class Turns {
     return turn;
   }
 
-  /** Runs when nothing else does; what comes meanwhile waits. */
+  /** Runs `run` once all active work has finished, and blocks new work until it ends. */
   async alone<T>(run: () => Promise<T>): Promise<T> {
     while (this.gate) await this.gate;
     let open = () => {};

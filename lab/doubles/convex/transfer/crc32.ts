@@ -1,4 +1,4 @@
-/** CRC-32 as zip files have it, over any number of chunks. */
+/** Incremental CRC-32, as used in zip files. */
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let rest = byte;
   for (let bit = 0; bit < 8; bit++) rest = rest & 1 ? (rest >>> 1) ^ 0xedb88320 : rest >>> 1;

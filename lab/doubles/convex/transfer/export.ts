@@ -1,4 +1,4 @@
-/** A snapshot of all tables, and of the files when asked, into the exports' bucket. */
+/** Exports a snapshot of all tables, and optionally of stored files, to the exports bucket. */
 import { randomUUID } from "node:crypto";
 import type { Objects } from "../objects/objects";
 import { STORAGE_TABLE } from "../schema";
@@ -9,7 +9,9 @@ import { toText } from "../values/text";
 import { filePath, documentsPath, README, schemaPath, STORAGE_PATH, TABLES_PATH } from "./layout";
 import { ZipWriter } from "./zip-writer";
 
-/** As `_system/cli/exports:getLatest` tells it; times are nanoseconds since 1970, as digits. */
+/**
+ * State of an export, as `_system/cli/exports:getLatest` reports it. Times are Unix nanoseconds, as decimal strings.
+ */
 export type ExportState =
   | { readonly state: "requested" | "in_progress" | "failed"; readonly start_ts: string; readonly reason?: string }
   | {
@@ -20,7 +22,7 @@ export type ExportState =
     };
 
 const FACT = "export";
-/** Lines are handed on in pieces of this size, bytes. */
+/** Lines are buffered into chunks of about this many bytes. */
 const CHUNK = 64 * 1024;
 const README_TEXT =
   "# Convex double export\n\nData exported from a double of a Convex deployment, in the form of a Convex snapshot.\n";
@@ -45,7 +47,7 @@ async function* texts(documents: AsyncIterable<StoredDocument>): AsyncGenerator<
   for await (const { text } of documents) yield text;
 }
 
-/** Files' metadata, in the real one's order of fields; the object's name is nobody else's business. */
+/** Yields file metadata as JSON lines, in the real backend's field order and without the internal object key. */
 async function* storageLines(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
   for await (const document of documents) {
     const { sha256, size, contentType, internalId } = fileEntry(fieldsOf(document));
@@ -61,7 +63,7 @@ async function* storageLines(documents: AsyncIterable<StoredDocument>): AsyncGen
   }
 }
 
-/** Writes a snapshot of a moment. */
+/** Writes a consistent snapshot of the store to a zip. */
 export async function writeSnapshot(
   store: DocumentStore,
   objects: Objects,
@@ -77,7 +79,8 @@ export async function writeSnapshot(
     );
     for (const { table, documents } of users) {
       await zip.add(documentsPath(table.name), textLines(texts(documents())));
-      // As the real one since 2025: every value is written without loss. Without this word an import makes floats of all numbers.
+      // Declare the lossless encoding "uniform", as the real backend has since 2025. Without it, an import converts all
+      // numbers to floats.
       await zip.add(schemaPath(table.name), [Buffer.from('"uniform"\n')]);
     }
     const storage = tables.find(({ table }) => table.name === STORAGE_TABLE);
@@ -101,7 +104,7 @@ export class Exports {
     private readonly log: (line: string) => void,
   ) {}
 
-  /** Reads what was there before a restart; an export that was under way is over. */
+  /** Loads the stored export state, and marks an export that a restart interrupted as failed. */
   async load(): Promise<void> {
     const text = await this.store.fact(FACT);
     this.state = text === undefined ? undefined : (JSON.parse(text) as ExportState);
@@ -122,7 +125,7 @@ export class Exports {
     await this.store.setFact(FACT, JSON.stringify(state));
   }
 
-  /** Starts an export; `latest` tells how it goes. */
+  /** Starts an export in the background. `latest` reports its state. */
   async request(includeStorage: boolean): Promise<void> {
     const start_ts = nanoseconds();
     await this.become({ state: "requested", start_ts });
@@ -145,7 +148,7 @@ export class Exports {
     this.log(`export ${start_ts} completed in ${Date.now() - started} ms`);
   }
 
-  /** The zip of a completed export, an older one included. */
+  /** Opens the zip of any completed export by its start time. Returns undefined if there is none. */
   async open(start_ts: string): Promise<ReadableStream<Uint8Array> | undefined> {
     if (!(await this.objects.exists("exports", `${start_ts}.key`))) return undefined;
     const key = Buffer.from(await this.objects.read("exports", `${start_ts}.key`, 0, 36)).toString();

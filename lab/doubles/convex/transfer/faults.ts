@@ -1,20 +1,23 @@
-/** Interruptions of imports, for tests of those who must go on after one: DOUBLE_IMPORT_FAULTS. */
+/** Injects faults into imports (DOUBLE_IMPORT_FAULTS), to test that clients recover from an interruption. */
 import type { DocumentStore } from "../store/store";
 
 export interface ImportFaults {
-  /** The part of this number, of the first upload that has one, is answered with 503. */
+  /** Number of the upload part that is rejected with 503, once. */
   readonly "upload-part"?: number;
-  /** The first import that has written this many documents fails. */
+  /** Number of written documents after which an import fails, once. */
   readonly "fail-after"?: number;
-  /** The process exits with 1, as in a crash, when an import has written this many documents for the first time. */
+  /** Number of written documents after which the process exits with 1, once, to simulate a crash. */
   readonly "exit-after"?: number;
-  /** Every batch of documents waits so long, in milliseconds; always. */
+  /** Delay after every batch of documents, in milliseconds. */
   readonly "pause-ms"?: number;
 }
 
 const NAMES: readonly (keyof ImportFaults)[] = ["upload-part", "fail-after", "exit-after", "pause-ms"];
 
-/** @param text as in `fail-after=5000,pause-ms=20`; empty for none. @throws what is wrong with it */
+/**
+ * Parses a fault list such as `fail-after=5000,pause-ms=20`, which may be empty.
+ * @throws Error if an entry is invalid
+ */
 export function importFaultsFrom(text: string): ImportFaults {
   const faults: Partial<Record<keyof ImportFaults, number>> = {};
   for (const part of text.split(",").filter(Boolean)) {
@@ -36,7 +39,10 @@ export class Faults {
     private readonly exit: (why: string) => void,
   ) {}
 
-  /** A fault happens once, restarts included; with another number it is another fault. */
+  /**
+   * Returns true only the first time that a fault is triggered, even across restarts. A different value counts as a new
+   * fault.
+   */
   private async once(name: keyof ImportFaults): Promise<boolean> {
     const fact = `fault:${name}=${this.faults[name]}`;
     if ((await this.store.fact(fact)) !== undefined) return false;
@@ -44,12 +50,15 @@ export class Faults {
     return true;
   }
 
-  /** Whether this part of an upload must not be taken. */
+  /** Returns whether the upload part with this number should be rejected. */
   async refusesPart(number: number): Promise<boolean> {
     return number === this.faults["upload-part"] && this.once("upload-part");
   }
 
-  /** To be called after every batch. @param total documents that the import has written so far */
+  /**
+   * Applies the faults that are due after a batch.
+   * @param total number of documents that the import has written so far
+   */
   async written(total: number): Promise<void> {
     const { "fail-after": fail, "exit-after": exit, "pause-ms": pause } = this.faults;
     if (pause !== undefined) await new Promise((resolve) => setTimeout(resolve, pause));

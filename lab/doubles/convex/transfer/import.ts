@@ -1,4 +1,4 @@
-/** A snapshot's way into the tables: beside the present ones, then in their place at one moment. */
+/** Imports a snapshot: loads it into staged tables, then swaps them in atomically. */
 import { createHash, randomUUID } from "node:crypto";
 import type { Objects } from "../objects/objects";
 import { STORAGE_TABLE } from "../schema";
@@ -19,15 +19,18 @@ export interface TableCount {
   readonly present: number;
 }
 
-/** What the CLI shows while it waits. */
+/** Receives the progress messages that the CLI displays during an import. */
 export interface ImportProgress {
   message(text: string): void;
-  /** Something that is done. */
+  /** Reports a completed step. */
   checkpoint(text: string): void;
 }
 
 export class Importer {
-  /** @param schemaTables tables of the deployed schema: an import that lacks them leaves them empty, but there */
+  /**
+   * @param schemaTables returns the deployed schema's tables, which an import empties instead of dropping if the
+   * snapshot lacks them
+   */
   constructor(
     private readonly store: DocumentStore,
     private readonly objects: Objects,
@@ -35,7 +38,10 @@ export class Importer {
     private readonly schemaTables: () => readonly string[],
   ) {}
 
-  /** What an import would do, table by table; reads the whole snapshot, so a damaged one fails before anything changes. */
+  /**
+   * Returns the incoming and existing document counts per table. Reads the whole snapshot, so a damaged one fails
+   * before any change.
+   */
   async preview(snapshot: Snapshot, mode: ImportMode): Promise<TableCount[]> {
     const counts: TableCount[] = [];
     for (const table of snapshot.tables) {
@@ -63,7 +69,7 @@ export class Importer {
     return counts;
   }
 
-  /** @returns the number of documents written; files do not count */
+  /** Imports the snapshot. @returns the number of documents written, excluding files */
   async perform(snapshot: Snapshot, mode: ImportMode, progress: ImportProgress): Promise<number> {
     return mode === "append" ? this.append(snapshot, progress) : this.replace(snapshot, mode, progress);
   }
@@ -138,8 +144,8 @@ export class Importer {
   }
 
   /**
-   * Puts each file among the objects, under a new name, and yields its metadata. As in the
-   * real import, metadata without a file are dropped, and a file without metadata is taken.
+   * Copies the snapshot's files to the object store under new keys, and yields their metadata. As in the real import,
+   * metadata without a file is dropped, and a file without metadata is accepted.
    */
   private async *storedFiles(snapshot: Snapshot): AsyncGenerator<StoredDocument[]> {
     const files = snapshot.files();

@@ -1,4 +1,4 @@
-/** Imports by their states, as `_system/cli/queryImport` tells them: uploaded, waiting, in progress, over. */
+/** Tracks imports through the states that `_system/cli/queryImport` reports, from uploaded to completed or failed. */
 import { randomUUID } from "node:crypto";
 import type { Objects } from "../objects/objects";
 import type { DocumentStore } from "../store/store";
@@ -25,7 +25,7 @@ export type ImportState =
 
 export interface ImportRecord {
   readonly id: string;
-  /** Milliseconds since 1970. */
+  /** Time of the import request, in Unix milliseconds. */
   readonly requested: number;
   readonly mode: ImportMode;
   readonly parts: readonly Part[];
@@ -34,7 +34,7 @@ export interface ImportRecord {
 
 const PREFIX = "import:";
 
-/** The table that the CLI prints before it asks. */
+/** Returns the change summary that the CLI prints before it asks for confirmation. */
 export function confirmation(counts: readonly TableCount[], mode: ImportMode): string {
   const rows = counts.map(({ table, create, present }) => [
     table,
@@ -49,13 +49,13 @@ export function confirmation(counts: readonly TableCount[], mode: ImportMode): s
   return ["Import change summary:", lines[0], "-".repeat(lines[0].length), ...lines.slice(1), last].join("\n");
 }
 
-/** As the real list: the newest ones. */
+/** Number of recent imports that are listed, as in the real backend. */
 const LISTED = 20;
 
 export class Imports {
   private readonly records = new Map<string, ImportRecord>();
   private readonly importer: Importer;
-  /** Imports are looked through and performed one after the other. */
+  /** Promise chain that runs import previews and imports one at a time. */
   private worker: Promise<void> = Promise.resolve();
 
   constructor(
@@ -68,7 +68,10 @@ export class Imports {
     this.importer = new Importer(store, objects, faults, schemaTables);
   }
 
-  /** Reads what was there before a restart, and goes on with what was under way, as the real one does: from the beginning, for it had changed nothing. */
+  /**
+   * Loads the stored imports and, like the real backend, resumes interrupted ones. They restart from the beginning,
+   * since they have changed nothing yet.
+   */
   async load(): Promise<void> {
     const records = (await this.store.facts(PREFIX)).map(({ value }) => JSON.parse(value) as ImportRecord);
     for (const record of records.sort((a, b) => a.requested - b.requested)) {
@@ -78,7 +81,7 @@ export class Imports {
     }
   }
 
-  /** Newest first. */
+  /** Returns the most recent imports, newest first. */
   list(): ImportRecord[] {
     return [...this.records.values()].reverse().slice(0, LISTED);
   }
@@ -124,7 +127,7 @@ export class Imports {
     });
   }
 
-  /** Takes an uploaded file; it is looked through in the background, and then waits to be confirmed. */
+  /** Registers an uploaded snapshot. It is validated in the background, and the import then waits for confirmation. */
   async start(parts: readonly Part[], mode: ImportMode): Promise<ImportRecord> {
     const record = this.newRecord(parts, mode, { state: "uploaded" });
     await this.become(record, record.state);
@@ -132,7 +135,7 @@ export class Imports {
     return record;
   }
 
-  /** Goes on with one that waits. @returns false when it does not wait */
+  /** Confirms an import and queues it. @returns false if it was not waiting for confirmation */
   async confirm(record: ImportRecord): Promise<boolean> {
     if (record.state.state !== "waiting_for_confirmation") return false;
     await this.become(record, { state: "in_progress", progress_message: "Importing", checkpoint_messages: [] });
@@ -161,7 +164,10 @@ export class Imports {
     for (const { key } of record.parts) await this.objects.remove("imports", key);
   }
 
-  /** Without the CLI's steps. @throws what is wrong with the file */
+  /**
+   * Imports a snapshot immediately, without confirmation, and returns the document count.
+   * @throws Error if the import fails
+   */
   async direct(parts: readonly Part[], mode: ImportMode): Promise<number> {
     const record = this.newRecord(parts, mode, {
       state: "in_progress",

@@ -1,4 +1,4 @@
-/** The paths in a snapshot. */
+/** Paths of the entries in a snapshot's zip file. */
 import { STORAGE_TABLE } from "../schema";
 
 export const README = "README.md";
@@ -7,7 +7,7 @@ export const STORAGE_PATH = `${STORAGE_TABLE}/documents.jsonl`;
 export const documentsPath = (table: string) => `${table}/documents.jsonl`;
 export const schemaPath = (table: string) => `${table}/generated_schema.jsonl`;
 
-/** Table names that Convex takes from a user. */
+/** Matches valid names of user tables in Convex. */
 export const TABLE_NAME = /^[A-Za-z][A-Za-z0-9_]{0,63}$/;
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
@@ -21,18 +21,18 @@ const EXTENSIONS: Readonly<Record<string, string>> = {
   "image/jpeg": ".jpeg",
 };
 
-/** A file's path. The extension is for people who unpack the snapshot; import goes by the id. */
+/** Returns a stored file's path in a snapshot. The extension is only a convenience; an import uses the id. */
 export function filePath(id: string, contentType?: string): string {
   return `${STORAGE_TABLE}/${id}${EXTENSIONS[contentType?.split(";")[0].trim() ?? ""] ?? ""}`;
 }
 
-/** A user table's name by the path of its documents. */
+/** Returns the user table whose documents are at a snapshot path, or undefined for other paths. */
 export function tableOf(path: string): string | undefined {
   const [, table] = /^([^/_][^/]*)\/documents\.jsonl$/.exec(path) ?? [];
   return table;
 }
 
-/** A stored file's id by its path. */
+/** Returns the id of the stored file at a snapshot path, or undefined for other paths. */
 export function fileOf(path: string): string | undefined {
   const [, id] = path === STORAGE_PATH ? [] : (/^_storage\/([^/.]+)(?:\.[^/]*)?$/.exec(path) ?? []);
   return id;

@@ -1,21 +1,21 @@
-/** A snapshot as an import reads it: its directory, its tables' lines, its files. */
+/** Reads the tables and stored files of a snapshot zip, for an import. */
 import { importedDocument, type StoredDocument } from "../values/document";
 import { fromText, type Notation } from "../values/text";
 import type { Fields } from "../values/value";
 import { fileOf, schemaPath, STORAGE_PATH, TABLE_NAME, tableOf, TABLES_PATH } from "./layout";
 import { lines, readDirectory, readEntry, type Ranges, type ZipEntry } from "./zip-reader";
 
-/** Documents go in by this many: some 500 KB of the app's rows. */
+/** Documents per import batch: about 500 KB of the app's rows. */
 const BATCH = 2000;
 
-/** A snapshot whose directory has been read. */
+/** An open snapshot zip, whose central directory has been read. */
 export class Snapshot {
   private constructor(
     private readonly file: Ranges,
     private readonly entries: readonly ZipEntry[],
   ) {}
 
-  /** @throws when it is no snapshot */
+  /** @throws Error if the file is not a valid snapshot */
   static async open(file: Ranges): Promise<Snapshot> {
     const entries = await readDirectory(file);
     const snapshot = new Snapshot(file, entries);
@@ -42,7 +42,7 @@ export class Snapshot {
     if (entry) yield* lines(readEntry(this.file, entry));
   }
 
-  /** Stored files by id. */
+  /** Returns the contents of the stored files, by id. */
   files(): Map<string, AsyncIterable<Uint8Array>> {
     return new Map(
       this.entries.flatMap((entry) => {
@@ -52,7 +52,7 @@ export class Snapshot {
     );
   }
 
-  /** The tables' numbers, where the snapshot says them. */
+  /** Returns the table numbers recorded in the snapshot, by table name. */
   async numbers(): Promise<Map<string, number>> {
     const numbers = new Map<string, number>();
     for await (const line of this.lines(TABLES_PATH)) {
@@ -62,7 +62,10 @@ export class Snapshot {
     return numbers;
   }
 
-  /** How a table's lines are read: as its generated schema says. Without one, as the real import does without. */
+  /**
+   * Returns the notation that a table's generated schema declares. Without a schema it is "legacy", as in the real
+   * import.
+   */
   async notation(table: string): Promise<Notation> {
     for await (const line of this.lines(schemaPath(table))) {
       const shape = JSON.parse(line) as unknown;
@@ -83,7 +86,7 @@ export class Snapshot {
   }
 }
 
-/** A table's documents, or the files' metadata, as they go in. @throws the row that is no document */
+/** Yields batches of a table's documents or of file metadata. @throws Error that names the first invalid row */
 export async function* batches(snapshot: Snapshot, path: string, notation: Notation): AsyncGenerator<StoredDocument[]> {
   let batch: StoredDocument[] = [];
   let row = 0;

@@ -1,4 +1,4 @@
-/** Snapshots on their way in: parts among the objects, read as one file. */
+/** Stores an uploaded snapshot as parts in the object store, and reads the parts back as one file. */
 import { randomUUID } from "node:crypto";
 import type { Objects } from "../objects/objects";
 import type { Ranges } from "./zip-reader";
@@ -8,7 +8,7 @@ export interface Part {
   readonly size: number;
 }
 
-/** A body that comes in one piece is cut into parts of this size, bytes. */
+/** Size in bytes of the parts into which a single-request upload is split. */
 const PART_SIZE = 8 * 1024 * 1024;
 
 export async function putPart(objects: Objects, upload: string, number: number, content: Uint8Array): Promise<Part> {
@@ -17,7 +17,7 @@ export async function putPart(objects: Objects, upload: string, number: number, 
   return { key, size: content.length };
 }
 
-/** Takes a body in flat memory. */
+/** Stores a request body as parts, with constant memory use. */
 export async function putBody(objects: Objects, upload: string, body: AsyncIterable<Uint8Array>): Promise<Part[]> {
   const parts: Part[] = [];
   let [held, size]: [Uint8Array[], number] = [[], 0];
@@ -34,7 +34,7 @@ export async function putBody(objects: Objects, upload: string, body: AsyncItera
   return parts;
 }
 
-/** The parts as one file. */
+/** Returns a random-access view of the parts as one file. */
 export function joined(objects: Objects, parts: readonly Part[]): Ranges {
   let size = 0;
   const placed = parts.map((part) => ({ ...part, start: (size += part.size) - part.size }));

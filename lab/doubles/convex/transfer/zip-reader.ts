@@ -1,9 +1,11 @@
-/** Reads a zip from its directory at the end, by ranges; ZIP64 included, as real exports may be. */
+/**
+ * Reads a zip file through range reads, starting at its central directory. Supports ZIP64, which real exports may use.
+ */
 import { Readable } from "node:stream";
 import { createInflateRaw } from "node:zlib";
 import { Crc32 } from "./crc32";
 
-/** Something of known size that is read by ranges. */
+/** A file of known size that supports reading byte ranges. */
 export interface Ranges {
   readonly size: number;
   read(start: number, end: number): Promise<Uint8Array>;
@@ -24,7 +26,9 @@ const CENTRAL = 0x02014b50;
 const END_LENGTH = 22;
 const LOCATOR_LENGTH = 20;
 const MAX_COMMENT = 0xffff;
-/** One range at a time: large against the way to the store, small against memory. */
+/**
+ * Bytes per range read: enough to amortize the round trip to the object store, and small enough to bound memory use.
+ */
 const READ_SIZE = 1024 * 1024;
 const STORED = 0;
 const DEFLATED = 8;
@@ -38,7 +42,7 @@ async function bytes(file: Ranges, start: number, end: number): Promise<Buffer> 
   return read;
 }
 
-/** Sizes and offset that do not fit the directory's own fields stand in extra field 1, in order. */
+/** Replaces sizes and offsets that overflow 32 bits with their values from the ZIP64 extra field (id 1), in order. */
 function wide(extra: Buffer, values: number[]): number[] {
   for (let at = 0; at + 4 <= extra.length; at += 4 + extra.readUInt16LE(at + 2)) {
     if (extra.readUInt16LE(at) !== 1) continue;
@@ -95,7 +99,7 @@ export async function readDirectory(file: Ranges): Promise<ZipEntry[]> {
   return entries;
 }
 
-/** An entry's content. @throws when its size or CRC is not what the directory says */
+/** Yields an entry's decompressed content. @throws Error if its size or CRC differs from the central directory's */
 export async function* readEntry(file: Ranges, entry: ZipEntry): AsyncGenerator<Uint8Array> {
   if (entry.method !== STORED && entry.method !== DEFLATED)
     throw broken(`${entry.path} is compressed by method ${entry.method}; stored (0) and deflate (8) can be read`);
@@ -121,7 +125,7 @@ export async function* readEntry(file: Ranges, entry: ZipEntry): AsyncGenerator<
     );
 }
 
-/** Text lines; one that is blank counts, as in a real import, which refuses it. */
+/** Splits UTF-8 content into lines. Blank lines are kept, so that an import rejects them like the real backend. */
 export async function* lines(content: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let rest = "";

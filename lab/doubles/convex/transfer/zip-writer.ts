@@ -1,6 +1,6 @@
 /**
- * Writes a zip piece by piece, byte for byte as Convex does (crates/exports/src/zip_uploader.rs, with async_zip 0.0.18): the
- * CRC follows each entry's data, and its sizes stand in the directory alone. Nothing is held in memory.
+ * Streams a zip file in exactly Convex's format (crates/exports/src/zip_uploader.rs, with async_zip 0.0.18): the CRC
+ * follows each entry's data, and sizes appear only in the central directory. Content is not buffered.
  */
 import { Readable } from "node:stream";
 import { createDeflateRaw } from "node:zlib";
@@ -13,15 +13,15 @@ const CENTRAL = 0x02014b50;
 const END64 = 0x06064b50;
 const LOCATOR = 0x07064b50;
 const END = 0x06054b50;
-/** Bit 3: sizes follow the data; bit 11: names are UTF-8. */
+/** General purpose flags. Bit 3: sizes follow the data; bit 11: names are UTF-8. */
 const FLAGS = 0x0808;
 const DEFLATE = 8;
 const VERSION = 20;
-/** Of Unix, and the version of its own format. */
+/** The "version made by" field: Unix (0x03) and the zip format version (0x3f). */
 const MADE_BY = 0x033f;
-/** A file that its owner may write and everybody read. */
+/** Unix mode of every entry. */
 const PERMISSIONS = 0o644;
-/** It stands elsewhere. */
+/** Placeholder in a 32-bit field whose real value is in a ZIP64 record. */
 const ELSEWHERE = 0xffffffff;
 
 interface Entry {
@@ -32,7 +32,7 @@ interface Entry {
   readonly offset: number;
 }
 
-/** Numbers of 2, 4 and 8 bytes one after the other: each is a pair of its length and value. */
+/** Encodes [byte length, value] pairs as consecutive little-endian integers. */
 function fields(...values: readonly (readonly [2 | 4 | 8, number])[]): Buffer {
   const buffer = Buffer.alloc(values.reduce((sum, [length]) => sum + length, 0));
   let at = 0;
@@ -44,10 +44,13 @@ function fields(...values: readonly (readonly [2 | 4 | 8, number])[]): Buffer {
   return buffer;
 }
 
-/** Fields that a local and a central header share, from "version needed" to the name's length: without time and date. */
+/**
+ * Encodes the fields common to local and central headers, from "version needed" to the name length. Time and date are
+ * zero.
+ */
 const shared = (crc: number, name: Buffer): Buffer =>
   fields([2, VERSION], [2, FLAGS], [2, DEFLATE], [4, 0], [4, crc], [4, ELSEWHERE], [4, ELSEWHERE], [2, name.length]);
-/** Extra field 1: sizes of 64 bits. */
+/** Encodes the ZIP64 extra field (id 1), which holds 64-bit sizes and offsets. */
 const wide = (...values: readonly number[]): Buffer =>
   fields([2, 1], [2, 8 * values.length], ...values.map((value) => [8, value] as const));
 
@@ -62,7 +65,7 @@ export class ZipWriter {
     await this.sink.write(bytes);
   }
 
-  /** Adds a file. @returns its size before compression, in bytes */
+  /** Adds a file to the zip. @returns its uncompressed size in bytes */
   async add(path: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number> {
     const name = Buffer.from(path);
     const { offset } = this;
@@ -88,7 +91,7 @@ export class ZipWriter {
     return size;
   }
 
-  /** Writes the directory and ends the sink. */
+  /** Writes the central directory and closes the sink. */
   async end(): Promise<void> {
     const start = this.offset;
     for (const { name, crc, size, compressed, offset } of this.entries) {

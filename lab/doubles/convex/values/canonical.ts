@@ -1,6 +1,6 @@
 /**
- * Tells in one pass over its characters whether a line of a snapshot is what an
- * export would say: then it is kept as it is, without reading and writing it anew.
+ * Checks in a single pass whether a snapshot line is canonical, that is, identical to what an export would write. An
+ * import stores such a line without parsing and reserializing it.
  */
 import { floatText, readText, toText, wrongName } from "./text";
 
@@ -11,11 +11,11 @@ const ZERO = 48;
 const NINE = 57;
 const BACKSLASH = 92;
 const LOWER_E = 101;
-/** Integers of fewer digits fit an int64. */
+/** An integer with at most this many characters always fits an int64. */
 const SAFE_DIGITS = 18;
 const NOT = -1;
 
-/** Where a document's own members stand in its text. */
+/** Offsets of the values of `_id` and `_creationTime` in a document's text. */
 export interface Places {
   id?: readonly [start: number, end: number];
   creationTime?: readonly [start: number, end: number];
@@ -23,12 +23,12 @@ export interface Places {
 
 const digit = (code: number) => code >= ZERO && code <= NINE;
 
-/** @returns the position after the string that begins at `at`, or NOT */
+/** Returns the offset after the string literal at `at`, or NOT_CANONICAL. */
 function string(text: string, at: number): number {
   for (let i = at + 1; ; i++) {
     const code = text.charCodeAt(i);
     if (code === QUOTE) return i + 1;
-    // NaN, at the end of the text, is no more than 31 either.
+    // Rejects control characters, and also NaN, which `charCodeAt` returns at the end of the text.
     if (!(code > 31)) return NOT;
     if (code !== BACKSLASH) continue;
     const escaped = text[++i];
@@ -56,7 +56,10 @@ function number(text: string, at: number): number {
   return toText(readText(token, "uniform")) === token ? end : NOT;
 }
 
-/** {"$bytes":"…"} or {"$float":"…"}; rare, and read to be sure. */
+/**
+ * Returns the offset after a {"$bytes":"…"} or {"$float":"…"} value, or NOT_CANONICAL. These are rare, so they are
+ * fully parsed.
+ */
 function marked(text: string, at: number): number {
   const [token] = /^\{"\$(?:bytes|float)":"[A-Za-z0-9+/=]*"\}/.exec(text.slice(at, text.indexOf("}", at) + 1)) ?? [];
   try {
@@ -76,7 +79,7 @@ function members(text: string, at: number, places?: Places): number {
     const name = written.includes("\\") ? (JSON.parse(`"${written}"`) as string) : written;
     if (name.startsWith("$")) return last === undefined ? marked(text, at) : NOT;
     if ((last !== undefined && name <= last) || wrongName(name) !== undefined || text[end] !== ":") return NOT;
-    // A document's own fields; only the system's begin with _.
+    // At a document's top level, only system fields may start with an underscore.
     if (places && name.startsWith("_") && name !== "_id" && name !== "_creationTime") return NOT;
     last = name;
     const after = value(text, end + 1);
@@ -115,7 +118,7 @@ function value(text: string, at: number): number {
   }
 }
 
-/** @returns where its own members stand, when the line is a canonical document */
+/** Returns the offsets of the system fields if the line is a canonical document, otherwise undefined. */
 export function canonicalPlaces(line: string): Places | undefined {
   const places: Places = {};
   return line.startsWith("{") && members(line, 0, places) === line.length ? places : undefined;

@@ -1,4 +1,7 @@
-/** Documents as the text they were written or imported with; only what a mutation changes gets new text. */
+/**
+ * Stores each document as the JSON text that it was written or imported with. A mutation reserializes only the fields
+ * that it changes.
+ */
 import { randomBytes } from "node:crypto";
 import { canonicalPlaces } from "./canonical";
 import { JsonScanner } from "./scanner";
@@ -7,27 +10,29 @@ import { isFields, type Fields, type Value } from "./value";
 
 export interface StoredDocument {
   readonly id: string;
-  /** Milliseconds since 1970, a float; unique within a process. */
+  /** Creation time in fractional Unix milliseconds, unique within a process. */
   readonly creationTime: number;
-  /** The snapshot's text of the whole document, _id and _creationTime included. */
+  /** The whole document in snapshot notation, including _id and _creationTime. */
   readonly text: string;
 }
 
 const BASE32 = "0123456789abcdefghjkmnpqrstvwxyz";
-/** Has the form of Convex's ids (32 characters of Crockford's base 32), without the table number in it. */
+/**
+ * Returns a random id in Convex's format (32 characters of Crockford's base 32), but without an embedded table number.
+ */
 export function newId(): string {
   return Array.from(randomBytes(32), (byte) => BASE32[byte & 31]).join("");
 }
 
 let last = 0;
-/** The smallest step that a float of today's milliseconds can show. */
+/** Smallest increment that a float64 can represent at the current Unix time in milliseconds. */
 const STEP = 2 ** -12;
 export function newCreationTime(now = Date.now()): number {
   last = now > last ? now : last + STEP;
   return last;
 }
 
-/** A document's members by name, each as its text stands. */
+/** Returns the raw JSON text of each top-level field of a document, by name. */
 export function members(text: string): Map<string, string> {
   const found = new Map<string, string>();
   const scanner = new JsonScanner(text);
@@ -38,7 +43,7 @@ export function members(text: string): Map<string, string> {
   return found;
 }
 
-/** Fields stand in the order of their names, as an export has them. */
+/** Joins raw field texts into a JSON object, sorted by name as in an export. */
 function joined(parts: Map<string, string>): string {
   const names = [...parts.keys()].sort();
   return `{${names.map((name) => `${JSON.stringify(name)}:${parts.get(name)!}`).join(",")}}`;
@@ -50,9 +55,9 @@ export function newDocument(fields: Fields): StoredDocument {
 }
 
 /**
- * A line of a snapshot, read as the real import reads it: text that is not what
- * an export would say is written anew. An _id or _creationTime that is missing is added.
- * @throws what is wrong with the line
+ * Parses a snapshot line like the real import: non-canonical text is reserialized, and a missing _id or _creationTime
+ * is generated.
+ * @throws Error if the line is not a valid document
  */
 export function importedDocument(line: string, notation: Notation = "uniform"): StoredDocument {
   const places = notation === "uniform" ? canonicalPlaces(line) : undefined;
@@ -73,7 +78,7 @@ export function importedDocument(line: string, notation: Notation = "uniform"): 
 function identified(id: unknown, creationTime: unknown, text: string): StoredDocument {
   if (typeof id !== "string")
     throw new Error("InvalidIdError: Provided document ID doesn't match '_id' field, which must be a string");
-  // An int64 among them: a JSON tool that dropped the dot of a creation time is found out here.
+  // This also rejects an int64, which results when a JSON tool drops the decimal point of a creation time.
   if (typeof creationTime !== "number")
     throw new Error(
       `InvalidCreationTimeError: Provided creation time doesn't match '_creationTime' field ${String(creationTime)}, which must be a float`,
@@ -81,7 +86,7 @@ function identified(id: unknown, creationTime: unknown, text: string): StoredDoc
   return { id, creationTime, text };
 }
 
-/** The document with some members set; undefined removes one. The others keep their text. */
+/** Returns the document with the given fields set, or removed if undefined. Other fields keep their exact text. */
 export function patched(document: StoredDocument, fields: Fields): StoredDocument {
   const parts = members(document.text);
   for (const [name, value] of Object.entries(fields)) {
@@ -96,7 +101,7 @@ export function fieldsOf(document: StoredDocument): Fields {
   return fromText(document.text) as Fields;
 }
 
-/** Without _id and _creationTime, as the app's functions answer runs and rows. */
+/** Removes _id and _creationTime, as the app's functions do before they return a row. */
 export function stripped(fields: Fields): { [field: string]: Value | undefined } {
   const { _id, _creationTime, ...rest } = fields;
   return rest;

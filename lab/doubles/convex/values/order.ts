@@ -1,4 +1,4 @@
-/** Convex's order over all values, by which its filters compare. */
+/** Convex's total ordering of values, which its filters use. */
 import { isFields, type Value } from "./value";
 
 function rank(value: Value | undefined): number {
@@ -20,7 +20,7 @@ function lists<T>(left: readonly T[], right: readonly T[], compare: (a: T, b: T)
   return left.length - right.length;
 }
 
-/** Negative, zero or positive: undefined < null < int64 < float < boolean < string < bytes < list < object. */
+/** Compares two values for sorting: undefined < null < int64 < float < boolean < string < bytes < array < object. */
 export function compareValues(left: Value | undefined, right: Value | undefined): number {
   const byRank = rank(left) - rank(right);
   if (byRank !== 0 || left === undefined || left === null || right === undefined || right === null) return byRank;

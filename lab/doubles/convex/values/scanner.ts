@@ -1,4 +1,4 @@
-/** Reads JSON text token by token, so what it holds can be told apart to the letter: 1 is an int64, 1.0 a float. */
+/** JSON tokenizer that preserves the text of numbers, to distinguish an int64 (`1`) from a float (`1.0`). */
 const STRING = /"(?:[^"\\]|\\.)*"/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\d.])/y;
 const SPACE = /[\t\n\r ]*/y;
@@ -22,7 +22,7 @@ export class JsonScanner {
     this.at = SPACE.lastIndex;
   }
 
-  /** Takes a punctuation character when it is next. */
+  /** Consumes a punctuation character if it is next, and returns whether it was. */
   take(character: string): boolean {
     this.space();
     if (this.text[this.at] !== character) return false;
@@ -30,7 +30,7 @@ export class JsonScanner {
     return true;
   }
 
-  /** Whether a punctuation character is next. */
+  /** Returns whether a punctuation character is next, without consuming it. */
   next(character: string): boolean {
     this.space();
     return this.text[this.at] === character;
@@ -52,12 +52,12 @@ export class JsonScanner {
     this.space();
     const token = this.token(STRING, "a string");
     const value = JSON.parse(token) as string;
-    // Convex's strings are UTF-8, which has no half of a surrogate pair.
+    // Reject unpaired surrogates, which Convex's UTF-8 strings cannot represent.
     if (token.includes("\\u") && /\p{Surrogate}/u.test(value)) this.fail("a whole surrogate pair in the string before");
     return value;
   }
 
-  /** Calls back for every member of an object; the callback must consume the member's value. */
+  /** Scans an object, calling `member` for each key. The callback must consume the value. */
   members(member: (name: string) => void): void {
     this.expect("{");
     if (this.take("}")) return;
@@ -69,7 +69,9 @@ export class JsonScanner {
     this.expect("}");
   }
 
-  /** A number's text, or the value of a literal; undefined when neither is next. */
+  /**
+   * Consumes a scalar, and returns a number's text or any other scalar's value. Returns undefined if no scalar is next.
+   */
   scalar(): { number: string } | { value: string | boolean | null } | undefined {
     this.space();
     const next = this.text[this.at];
@@ -88,7 +90,7 @@ export class JsonScanner {
     return undefined;
   }
 
-  /** Calls back for every element of a list; the callback must consume it. */
+  /** Scans an array, calling `element` for each element. The callback must consume the element. */
   elements(element: () => void): void {
     this.expect("[");
     if (this.take("]")) return;
@@ -97,7 +99,7 @@ export class JsonScanner {
     this.expect("]");
   }
 
-  /** The next value's text, as it stands. */
+  /** Consumes the next value and returns its raw text. */
   raw(): string {
     this.space();
     const start = this.at;
@@ -113,7 +115,7 @@ export class JsonScanner {
     else if (this.scalar() === undefined) this.fail("a value");
   }
 
-  /** Nothing but white space may follow. */
+  /** Throws unless only whitespace remains. */
   end(): void {
     this.space();
     if (this.at !== this.text.length) this.fail("the end");

@@ -1,20 +1,19 @@
 /**
- * The snapshot's text of a value, as the real backend writes and reads it: an
- * int64 and a float differ by the dot alone, fields stand in the order of their
- * names, floats have the notation of Rust's ryu.
+ * Serializes and parses values in the real backend's snapshot notation: only the decimal point distinguishes a float
+ * from an int64, fields are sorted by name, and floats are formatted as by Rust's ryu.
  */
 import { JsonScanner } from "./scanner";
 import { encodeFloat, isFields, unwrap, type Fields, type Value } from "./value";
 
-/** From here down and from there up, floats have an exponent. */
+/** Floats below this magnitude, or at least SMALLEST_WITH_EXPONENT, are written with an exponent. */
 const SMALLEST_PLAIN = 1e-5;
 const SMALLEST_WITH_EXPONENT = 1e16;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-/** Of Convex's field names, characters. */
+/** Maximum length of a Convex field name, in characters. */
 const MAX_NAME_LENGTH = 1024;
 
-/** A float that is neither NaN nor infinite. */
+/** Formats a finite float in snapshot notation. */
 export function floatText(value: number): string {
   if (Object.is(value, -0)) return "-0.0";
   const size = Math.abs(value);
@@ -24,7 +23,7 @@ export function floatText(value: number): string {
   return text.includes(".") ? text : `${text}.0`;
 }
 
-/** The canonical text: what an export of the value says. */
+/** Serializes a value to its canonical text, exactly as an export writes it. */
 export function toText(value: Value): string {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number")
@@ -40,7 +39,7 @@ export function toText(value: Value): string {
   return JSON.stringify(value);
 }
 
-/** What is wrong with a field's name, or undefined. */
+/** Returns an error message if a field name is invalid, otherwise undefined. */
 export function wrongName(name: string): string | undefined {
   if (name.startsWith("$")) return `Field name ${name} starts with '$', which is reserved.`;
   if (!/^[\x20-\x7e]*$/.test(name))
@@ -51,13 +50,13 @@ export function wrongName(name: string): string | undefined {
 }
 
 /**
- * How numbers and marked values are read: "uniform" loses nothing; "legacy" is
- * what the real import does where generated_schema.jsonl does not say "uniform":
- * every number becomes a float, and a marked value is a field with a bad name.
+ * How numbers and tagged values such as {"$bytes"} are parsed. "uniform" is lossless. "legacy" is the real import's
+ * behaviour unless generated_schema.jsonl contains "uniform": every number becomes a float, and a tag is rejected as an
+ * invalid field name.
  */
 export type Notation = "uniform" | "legacy";
 
-/** A number's value: no dot and no exponent make an int64 where it fits. */
+/** Parses a number. In "uniform" notation, one without a decimal point or exponent is an int64 if it fits. */
 function number(text: string, notation: Notation): number | bigint {
   if (notation === "legacy" || /[.eE]/.test(text) || text === "-0") return Number(text);
   const whole = BigInt(text);
@@ -80,7 +79,7 @@ function scan(scanner: JsonScanner, notation: Notation): Value {
     scanner.elements(() => void list.push(scan(scanner, notation)));
     return list;
   }
-  // Without a prototype, "__proto__" is a name like any other.
+  // Use a null prototype, so that "__proto__" is an ordinary field name.
   const fields = Object.create(null) as Fields;
   let first: string | undefined;
   scanner.members((name) => {
@@ -95,10 +94,13 @@ function scan(scanner: JsonScanner, notation: Notation): Value {
   return fields;
 }
 
-/** A number without dot or exponent, a marked value or a name that needs care; a match inside a string only costs time. */
+/**
+ * Matches text that JSON.parse may misread: integers, tagged values, `__proto__` and surrogate escapes. A false
+ * positive only costs time.
+ */
 const NEEDS_SCANNER = /(?:^|[:[,])\s*-?\d+\s*(?:$|[,}\]])|"(?:\$|__proto__)|\\u[dD]/;
 
-/** Reads a snapshot's text as an import does. @throws what is wrong with it */
+/** Parses and validates snapshot text, as an import does. @throws Error if the text is invalid */
 export function readText(text: string, notation: Notation): Value {
   const scanner = new JsonScanner(text);
   const value = scan(scanner, notation);
@@ -106,7 +108,10 @@ export function readText(text: string, notation: Notation): Value {
   return value;
 }
 
-/** Reads canonical text. JSON.parse is some twenty times faster, and right where no int64 can be. */
+/**
+ * Parses canonical text. Uses JSON.parse, which is about twenty times faster, unless the text needs the scanner, as an
+ * int64 does.
+ */
 export function fromText(text: string): Value {
   return NEEDS_SCANNER.test(text) ? readText(text, "uniform") : (JSON.parse(text) as Value);
 }

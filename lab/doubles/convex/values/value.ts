@@ -1,9 +1,9 @@
 /**
- * Convex values, and two of their notations: the wire's ({"$integer": base64})
- * and clean JSON (what `format: "json"` answers). The snapshot's is in text.ts.
+ * Convex values and two of their encodings: the wire format ({"$integer": base64}) and clean JSON (the response to
+ * `format: "json"`). The snapshot notation is in text.ts.
  */
 
-/** number is a float64, bigint an int64. */
+/** A Convex value. `number` represents a float64, and `bigint` an int64. */
 export type Value =
   null | boolean | number | bigint | string | Uint8Array | Value[] | { [field: string]: Value | undefined };
 export type Fields = { [field: string]: Value | undefined };
@@ -14,7 +14,7 @@ export function isFields(value: unknown): value is Fields {
 
 const special = (n: number) => !Number.isFinite(n) || Object.is(n, -0);
 
-/** int64 as base64 of eight little-endian bytes; the notation of $integer and of the sync protocol's timestamps. */
+/** Encodes an int64 as base64 of eight little-endian bytes, for $integer and the sync protocol's timestamps. */
 export function encodeInt64(value: bigint): string {
   const bytes = Buffer.alloc(8);
   bytes.writeBigInt64LE(value);
@@ -28,14 +28,14 @@ export function decodeInt64(encoded: string): bigint {
   return bytes.readBigInt64LE();
 }
 
-/** A float as base64 of eight little-endian bytes; the notation of $float. */
+/** Encodes a float as base64 of eight little-endian bytes, for $float. */
 export function encodeFloat(value: number): string {
   const bytes = Buffer.alloc(8);
   bytes.writeDoubleLE(value);
   return bytes.toString("base64");
 }
 
-/** Turns {"$integer"}, {"$float"} and {"$bytes"} into what they stand for. */
+/** Decodes {"$integer"}, {"$float"} and {"$bytes"} objects. Returns any other object unchanged. */
 export function unwrap(fields: Fields): Value {
   const names = Object.keys(fields);
   const content = fields[names[0]];
@@ -52,7 +52,7 @@ export function unwrap(fields: Fields): Value {
   }
 }
 
-/** Reads the wire's notation, as JSON.parse gives it. Every plain number is a float. */
+/** Decodes a value from parsed JSON in the wire format. Every plain number is a float. */
 export function decodeWire(json: unknown): Value {
   if (Array.isArray(json)) return json.map(decodeWire);
   if (typeof json !== "object" || json === null) return json as Value;
@@ -61,7 +61,7 @@ export function decodeWire(json: unknown): Value {
   return unwrap(fields);
 }
 
-/** For JSON.stringify, in the wire's notation. */
+/** Encodes a value in the wire format, ready for JSON.stringify. */
 export function encodeWire(value: Value | undefined): unknown {
   if (typeof value === "bigint") return { $integer: encodeInt64(value) };
   if (typeof value === "number") return special(value) ? { $float: encodeFloat(value) } : value;
@@ -72,7 +72,10 @@ export function encodeWire(value: Value | undefined): unknown {
   return value;
 }
 
-/** For JSON.stringify, as `format: "json"` answers: an int64 is a string of digits, bytes are base64. */
+/**
+ * Encodes a value for `format: "json"`, ready for JSON.stringify: an int64 becomes a decimal string, and bytes become
+ * base64.
+ */
 export function encodeClean(value: Value | undefined): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number") return special(value) && !Object.is(value, -0) ? String(value) : value;

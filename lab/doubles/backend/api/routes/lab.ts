@@ -1,4 +1,4 @@
-/** Health, and what the double says of itself. */
+/** The health check and the API double's inspection routes. */
 import { invalid, objectBody, type Routes } from "../router";
 
 export const labRoutes: Routes = {
@@ -8,7 +8,7 @@ export const labRoutes: Routes = {
     body: { version: api.settings.version, ...api.received.report(query.get("prefix") ?? "") },
   }),
 
-  // Something to send that changes nothing and must arrive once.
+  // A write without side effects, for testing that a request is delivered exactly once.
   "POST /lab/echo": async (call) => {
     const { id } = await objectBody(call);
     const counted = call.headers.get("x-request-id") ?? id;

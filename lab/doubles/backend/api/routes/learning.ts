@@ -1,11 +1,11 @@
-/** Training, which the rl-service does and the caller waits for; and what the api knows of the rl-service. */
+/** Routes for training, which waits for the RL service, and for the RL service's status. */
 import { pairNamed } from "../../pairs";
 import { candleRows } from "../../feeds";
 import { insert, rows, type Row } from "../../store";
 import { invalid, objectBody, type Api, type Handler, type Routes } from "../router";
 import { audit } from "./market";
 
-/** As the app asks with: an ordinary training window. */
+/** Maximum number of candles per training request: an ordinary training window in the app. */
 const MOST_FEATURES = 1_000;
 const HEALTH_TIMEOUT_MS = 3_000;
 
@@ -20,7 +20,7 @@ async function askRl<T>({ settings, fetcher }: Api, path: string, body?: object)
   return JSON.parse(text) as T;
 }
 
-/** Candles of the period from the store; the exchange's where the store has none. */
+/** Returns the period's candles as training features, from the store or, if it has none, from the exchange. */
 async function features(api: Api, pair: string, interval: string, start: string, end: string): Promise<Row[]> {
   const stored = await api.store.query<Row[]>("bingx_candles:listByRange", {
     pair,

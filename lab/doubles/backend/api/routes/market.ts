@@ -1,4 +1,4 @@
-/** Pairs, candles and backfills. */
+/** Routes for pairs, candles and backfills. */
 import { DEFAULT_CATALOG } from "../../../../../contracts/markets";
 import { ingest, type PairSummary } from "../../ingest";
 import { pairNamed, symbolOf } from "../../pairs";
@@ -34,11 +34,11 @@ const candles: Handler = async ({ api, query }) => {
   };
 };
 
-/** Who asked, as the app reads it. */
+/** Returns the caller's name, from the same headers that the app reads. */
 export const actorOf = ({ headers }: Call): string =>
   headers.get("x-actor") ?? headers.get("x-user") ?? headers.get("x-ops-actor") ?? "system";
 
-/** A line in the audit, as the app writes one for everything that changes something. */
+/** Inserts an audit event, as the app does for every mutation. */
 export async function audit(
   call: Call,
   action: string,
@@ -62,7 +62,10 @@ function texts(value: unknown, name: string): string[] | undefined {
   return value as string[];
 }
 
-/** Runs an ingest over what the body asks for. `batchesKey` is how the path spells the number of batches. */
+/**
+ * Ingests the pairs and intervals in the request body. `batchesKey` is this route's body field for the number of
+ * batches.
+ */
 async function run(
   call: Call,
   action: string,
@@ -109,7 +112,7 @@ const summarised =
   async (call): Promise<Reply> => ({ status: 202, body: await handler(call) });
 const backfillBatches = (call: Call): number => call.api.settings.backfillBatches;
 
-/** One pair of the named kind; times are checked and, as in the app, not passed on. */
+/** Backfills one pair for a BingX source type. As in the app, `start` and `end` are validated but not used. */
 const sourceBackfill: Handler = async (call) => {
   const body = await objectBody(call);
   if (!String(body.sourceType).startsWith("bingx_")) throw new Refusal(400, { error: "Unsupported source type" });
@@ -126,7 +129,7 @@ const sourceBackfill: Handler = async (call) => {
   return { status: 202, body: { status: "accepted" } };
 };
 
-/** POST /ops/ingestion/:source/...: the double ingests from the exchange only. */
+/** Wraps a handler of POST /ops/ingestion/:source/... to reject every source but BingX. */
 const bingxOnly =
   (handler: Handler): Handler =>
   (call) => {

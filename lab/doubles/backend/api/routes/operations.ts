@@ -1,4 +1,4 @@
-/** What operations read. Where the app hides a failure of its store behind a 200, so does the double. */
+/** Monitoring routes for operators. Where the app hides a store failure behind a 200, so does the double. */
 import { FEED_NAMES } from "../../../../../contracts/markets";
 import { gapHealth } from "../../gaps";
 import { pairNamed, storedPairs } from "../../pairs";
@@ -6,7 +6,10 @@ import { sourceStatuses } from "../../sources";
 import { eq, rows, upsert, type Row } from "../../store";
 import { countOf, invalid, objectBody, Refusal, type Call, type Handler, type Reply, type Routes } from "../router";
 
-/** Answers 200 with `instead` when the store fails, as the app does on this path: zeros are then no evidence. */
+/**
+ * Wraps a handler to return 200 with a fallback body when the store fails, as the app does. Zeros in a response
+ * therefore prove nothing.
+ */
 function forgiving(handler: Handler, instead: (call: Call) => unknown): Handler {
   return async (call): Promise<Reply> => {
     try {

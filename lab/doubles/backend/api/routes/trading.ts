@@ -1,4 +1,4 @@
-/** The agent, its kill switch, and everything that places orders. */
+/** Routes for the trading agent, its kill switch and orders. */
 import { pairNamed } from "../../pairs";
 import { eq, insert, rows, update, type Row } from "../../store";
 import { agentConfig, changeConfig, defaultConfig, executeTrade, reconcile, type AgentConfig } from "../../trading";
@@ -16,14 +16,14 @@ import {
 import { audit } from "./market";
 
 const AGENT = "gold-rl-agent";
-/** The app's trading pass looks at five signals. */
+/** The app's trading pass considers five signals. */
 const SIGNALS_OF_A_PASS = 5;
 
 const configOf = ({ store, settings }: Api): Promise<AgentConfig> => agentConfig(store, settings.pairs);
 const change = ({ store, settings }: Api, changes: object): Promise<AgentConfig> =>
   changeConfig(store, settings.pairs, changes);
 
-/** The app answers these reads within OPS_READ_TIMEOUT_MS, with something harmless when its store does not. */
+/** Returns the result of `read`, or `fallback` if it fails or exceeds OPS_READ_TIMEOUT_MS, as the app does. */
 async function orElse<T>(api: Api, read: Promise<T>, instead: T): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, failed) => {
@@ -80,7 +80,10 @@ const enable: Handler = async (call) => {
   return { body: { config, runResult } };
 };
 
-/** Every decision trades: with the last price above the first candle's close it buys, below it sells. */
+/**
+ * Handles a decision request, which always trades: it buys if the last price is at or above the first candle's close,
+ * and sells otherwise.
+ */
 const decide: Handler = async (call) => {
   const { api, params } = call;
   const body = await objectBody(call);
@@ -133,7 +136,7 @@ const close: Handler = async (call) => {
   const { quantity } = await objectBody(call);
   const config = await configOf(api);
   const side = trade.side === "long" ? "short" : "long";
-  // The kill switch stops what opens a position, and lets it be closed.
+  // The kill switch blocks opening a position, but not closing one.
   const { execution } = await executeTrade(
     api.store,
     api.bingx,
@@ -203,7 +206,7 @@ const start: Handler = async (call) => {
   return { body: run };
 };
 
-/** Moves the current run to another status. */
+/** Returns a handler that sets the status of the current agent run. */
 const move =
   (to: "running" | "paused" | "stopped", action: string): Handler =>
   async (call): Promise<Reply> => {
