@@ -1,4 +1,4 @@
-# The control server of the lab's tailnet: headscale, and beside it what it lacks for a lab (control-server.sh).
+# Control server of the lab's tailnet: headscale, plus control-server.sh, which creates keys and assigns fixed addresses.
 FROM headscale/headscale:main-f20f1f1 AS headscale
 
 FROM debian:bookworm-slim

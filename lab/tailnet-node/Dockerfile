@@ -1,4 +1,4 @@
-# A machine of the lab that is a member of its tailnet: the node, with tailscaled as Tailscale's package runs it.
+# Image of a lab machine on the tailnet: the node image plus tailscaled, set up as in Tailscale's package.
 FROM tailscale/tailscale:stable AS tailscale
 
 FROM gvfx-lab/node:lab

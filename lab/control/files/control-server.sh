@@ -1,8 +1,9 @@
 #!/bin/sh
-# Serves the lab's tailnet. headscale gives addresses in the order of joining, and reads changed ones only at its start.
-# A machine without the address that the environment names gets it by a restart of headscale, which members do not notice.
+# Runs headscale for the lab's tailnet. headscale assigns addresses in join order, and reads changed ones only at startup.
+# If a machine lacks its configured address, this script updates the database and restarts headscale, without
+# disrupting the tailnet.
 set -eu
-# Lines of: machine, its address, and its owner: a user's name, tags, or "-" for a machine whose key is not made here.
+# One line per machine: name, address and owner. The owner is a user name, tags, or "-" if the key is created elsewhere.
 members=/etc/headscale/members
 keys=/keys
 database=/var/lib/headscale/db.sqlite
@@ -16,10 +17,11 @@ end() { kill "$server"; wait "$server" || true; }
 trap 'end; exit 0' TERM INT
 
 user_id() { headscale users list --output json | jq -r --arg name "$1" '.[] | select(.name == $name) | .id'; }
-# Written whole, or not at all: machines wait for the file.
+# key NAME COMMAND...: saves the command's output as a key file, unless it exists. Atomic, because machines poll for it.
 key() { file=$keys/$1; shift; [ -s "$file" ] || { "$@" >"$file.new"; mv "$file.new" "$file"; }; }
 
-# Of several machines with one name the newest counts: the former ones are deleted.
+# Prints the node id and configured address of each machine that has a wrong address or is registered more than once.
+# The newest registration of a name wins; `place` deletes the older ones.
 misplaced() {
   wanted=$(awk '{ printf "%s(\x27%s\x27, \x27%s\x27)", (NR > 1 ? ", " : ""), $1, $2 }' "$members")
   sqlite3 -separator ' ' "$database" "
@@ -39,7 +41,7 @@ serve
 awk '$3 ~ /@/ { print $3 }' "$members" | sort -u | while read -r user; do
   [ -n "$(user_id "$user")" ] || headscale users create "$user" --email "$user" >/dev/null
 done
-# The policy from before the platform: foundation merges its own part into it.
+# On the first start, install the policy that predates the platform. Foundation merges its own rules into it.
 [ -e "$keys/api" ] || headscale policy set --file /etc/headscale/policy.json
 while read -r name _ owner; do
   case $owner in
@@ -53,7 +55,7 @@ key api headscale apikeys create --expiration 3650d
 while kill -0 "$server" 2>/dev/null; do
   sleep 0.5
   [ -n "$(misplaced)" ] || continue
-  # Machines start together: one restart serves them all.
+  # Machines start together, so wait briefly and fix all of them with one restart.
   sleep 1
   end
   place

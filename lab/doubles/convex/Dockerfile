@@ -1,6 +1,6 @@
 FROM oven/bun:1-debian
 LABEL gvfx.double=true
-# As the real image: root, and its scripts in /convex.
+# Like the real image, run as root with the scripts in /convex.
 USER root
 WORKDIR /convex
 COPY app/ ./

@@ -4,6 +4,6 @@ ENV HOME=/tmp
 WORKDIR /app
 COPY server.js ./
 USER 1000:1000
-# The exchange, and beside it the double of what receives alerts.
+# 8080 is the exchange double, 8081 the alert receiver double.
 EXPOSE 8080 8081
 CMD ["bun", "run", "server.js"]

@@ -1,6 +1,6 @@
 FROM oven/bun:1-debian
 LABEL gvfx.double=true
-# As for the real image: what the pages list when the environment does not say it.
+# Pairs that the pages list unless the environment overrides them. The real image has the same build arguments.
 ARG NEXT_PUBLIC_MARKET_GOLD_PAIRS=XAUTUSDT,PAXGUSDT
 ARG NEXT_PUBLIC_MARKET_CRYPTO_PAIRS=ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT
 ENV NODE_ENV=production HOME=/tmp \

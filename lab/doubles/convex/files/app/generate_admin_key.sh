@@ -1,3 +1,3 @@
 #!/bin/sh
-# As the real image's: prints an admin key for this instance.
+# Prints an admin key for this instance, like the real image's script of the same name.
 exec bun /convex/generate-admin-key.js

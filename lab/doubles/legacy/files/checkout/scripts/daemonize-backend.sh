@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A double of the app's start script: the same verbs, pid files, logs and output.
-# Like the original, it knows no lease, "stop" waits for nothing, and "status" always exits 0.
+# Double of the app's start script, with the same subcommands, pid files, logs and output.
+# Like the original, it ignores the worker lease, "stop" does not wait, and "status" always exits with 0.
 set -eu
 cd "$(dirname "$0")/.."
 mkdir -p .pids

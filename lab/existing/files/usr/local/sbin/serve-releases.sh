@@ -1,7 +1,7 @@
 #!/bin/sh
 # A double of HashiCorp's release site: serves this image's Nomad and Consul as archives, with their checksums.
 set -eu
-# Also the machines' upstream resolver. It knows no name, and says so.
+# Also act as the machines' upstream DNS resolver, which returns NXDOMAIN for every name.
 dnsmasq --no-resolv --address=/#/
 for program in nomad consul; do
   version=$("$program" version | sed -n '1s/.* v//p')

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Joins the tailnet once, under the name that it is given: a member that starts again has its address and its peers,
-# whether the control server is there or not.
+# join-tailnet.sh HOSTNAME: joins the tailnet on the first boot only. After a restart, a member keeps its address and
+# peers even if the control server is down.
 set -eu
 state=/var/lib/tailscale
 [ ! -e "$state/joined" ] || exit 0
 
-# The key may still be on its way: the operator's by the control server, the witness's by foundation.
+# Wait for the auth key. The control server creates it for the operator's machines, and foundation for the witness.
 key=
 until [ -s "$key" ]; do
   sleep 0.2

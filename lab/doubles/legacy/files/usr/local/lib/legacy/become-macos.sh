@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# become-macos.sh USER: makes the user's SSH sessions a double of a Mac's (see the README). May be repeated.
+# become-macos.sh USER: makes the user's SSH sessions imitate macOS (see the README). Idempotent.
 set -euo pipefail
 
 home=/home/$1

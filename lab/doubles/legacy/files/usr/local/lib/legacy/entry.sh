@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The legacy host: an SSH server and the app's hand-started processes (doubles).
-# What ran when the container went down is started again, and what did not run is not: a worker that was
-# stopped for good must not come back by a restart of its host.
+# Entry point of the legacy host double: starts an SSH server and the doubles of the app's processes.
+# After a restart it starts only the processes that were running before, so that a permanently stopped worker
+# stays stopped.
 set -euo pipefail
 
 USER_NAME=trader
@@ -12,7 +12,7 @@ PROCESSES="convex api worker rl-service frontend"
 say() { echo "legacy host double: $*"; }
 as_user() { runuser -l -s /bin/bash "$USER_NAME" -c "cd $CHECKOUT && $*"; }
 declare -A PID_FILES=([convex]=convex [api]=backend-api [worker]=backend-jobs [rl-service]=rl-service [frontend]=frontend)
-# The builtins only, since it is asked five times a second.
+# Sets PID if the named process is running, and fails otherwise. Uses only builtins, because it runs five times a second.
 pid_of() { local pid=; if read -r pid <"$CHECKOUT/.pids/${PID_FILES[$1]}.pid" && kill -0 "$pid"; then PID=$pid; else return 1; fi 2>/dev/null; }
 running() { local p; NOW=; for p in $PROCESSES; do if pid_of "$p"; then NOW+="$p "; fi; done; }
 
@@ -36,21 +36,21 @@ esac
 bun /usr/local/lib/legacy/write-environment.js "$CHECKOUT"
 chown $USER_NAME:$USER_NAME "$CHECKOUT"/backend/.env "$CHECKOUT"/frontend/.env.local "$CHECKOUT"/convex/.env
 
-# Names that the host's own resolver would know, where it shares a machine's.
+# LEGACY_HOSTS maps the Consul name of the platform's Postgres, which a host that is also a node would resolve itself.
 if [ -n "${LEGACY_HOSTS:-}" ] && ! grep -qF "$LEGACY_HOSTS" /etc/hosts; then echo "$LEGACY_HOSTS" >>/etc/hosts; fi
 
-# A service of the host, which nobody starts by hand. Not on 5432, which the platform has where both share a machine.
+# Postgres is a system service, so it always starts. It avoids 5432, which the platform uses on a shared machine.
 POSTGRES_USER=legacy POSTGRES_HOST_AUTH_METHOD=trust docker-entrypoint.sh postgres -p 5433 -c listen_addresses=127.0.0.1 &
 postgres=$!
 for _ in $(seq 150); do if pg_isready -q -h 127.0.0.1 -p 5433; then break; fi; sleep 0.2; done
 
-# A pid file of the last boot names a process that is gone, or by chance another's.
+# Remove pid files from the previous boot: their PIDs are dead or belong to other processes.
 wanted=$(cat "$KEPT" 2>/dev/null || echo "$PROCESSES")
 rm -f "$CHECKOUT"/.pids/*.pid
 for p in $wanted; do
   as_user "scripts/one-process.sh start $p"
   if [ "$p" = convex ]; then
-    # The rest writes to it at once; 30 s is ten times what its start takes on a busy machine.
+    # Wait for Convex, since the other processes write to it immediately. 30 s is ten times its startup time under load.
     for _ in $(seq 150); do if curl -fsS -o /dev/null "http://127.0.0.1:${LEGACY_PORT_CONVEX:-3210}/version" 2>/dev/null; then break; fi; sleep 0.2; done
   fi
 done
@@ -70,7 +70,7 @@ stop() {
 trap stop TERM INT
 
 say "up: $wanted"
-# Every second: what is stopped less than that before the power goes comes back.
+# Save the list of running processes every second. A process stopped less than a second before a power cut is restarted.
 kept=none
 while [ -z "$stopping" ] && kill -0 "$sshd" 2>/dev/null; do
   running
@@ -80,5 +80,5 @@ while [ -z "$stopping" ] && kill -0 "$sshd" 2>/dev/null; do
   fi
   sleep 1 & wait $! || true
 done
-# Docker gives ten seconds; Convex closes its database within five.
+# Wait for Convex and Postgres to exit. Docker allows ten seconds; Convex closes its database within five.
 for _ in $(seq 80); do if pid_of convex || kill -0 "$postgres" 2>/dev/null; then sleep 0.1; else break; fi; done
